@@ -10021,8 +10021,11 @@ components:
           type: array
           items: { type: string }
           description: >-
-            Warnings about the change just made, or about an algorithm that does not meet the classification's
-            requirements.
+            Warnings about the change just made, about an algorithm that does not meet the classification's
+            requirements, or about a key version that the node's FIPS mode blocks.
+        blocked:
+          type: string
+          description: Why the FIPS mode of the responding node allows no encryption in the context, whatever its status is.
     TransitProperties:
       type: object
       additionalProperties: false
@@ -13521,9 +13524,17 @@ components:
           type: array
           items: { type: string }
           description: >-
-            Warnings about the change just made, or about an algorithm that does not meet the classification's
-            requirements.
+            Warnings about the change just made, about an algorithm that does not meet the classification's
+            requirements, or about a key version that the node's FIPS mode blocks.
+        blocked:
+          type: string
+          description: Why the FIPS mode of the responding node allows no encryption in the context, whatever its status is.
         derived: { $ref: "#/components/schemas/Derived", description: The requirements derived from the context's data classification. }
+        recommended_algorithm:
+          type: string
+          description: >-
+            The algorithm in derived, or its FIPS-approved alternative. It is one that is not approved only if the
+            context already uses it and the node's FIPS mode is disabled.
         versions:
           type: array
           description: The versions, newest first.

@@ -34,6 +34,8 @@ func (f fipsNodes) CheckHost(ctx context.Context, q compliance.FIPSQuery) (issue
 		})
 	}
 
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	found, failed := runChecks(ctx, append(f.node.tlsChecks(), f.node.keyChecks()...))
 	issues = append(issues, found...)
 
@@ -61,9 +63,6 @@ type connectionCheck struct {
 }
 
 func runChecks(ctx context.Context, checks []connectionCheck) (issues []inventory.Issue, failed []string) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-
 	var mu sync.Mutex
 	var running sync.WaitGroup
 	for _, check := range checks {
@@ -76,7 +75,8 @@ func runChecks(ctx context.Context, checks []connectionCheck) (issues []inventor
 				failed = append(failed, fmt.Sprintf("%s: %v", check.name, err))
 			}
 			for _, issue := range found {
-				issue.Kind, issue.Name = inventory.KindConnection, check.name
+				issue.Kind = inventory.KindConnection
+				issue.Name = check.name
 				issues = append(issues, issue)
 			}
 		})

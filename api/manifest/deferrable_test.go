@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,5 +79,35 @@ func TestExportAppliesOverBuiltInContexts(t *testing.T) {
 	source.apply("contexts: [{name: default, derivation: deterministic, format: 3, algorithm: ChaCha20-Poly1305}]")
 	if plan := target.apply(string(source.export().YAML())); plan.Count(Done) != 1 || plan.Count(Manual) != 1 {
 		t.Errorf("with another default: %s", encode(plan))
+	}
+}
+
+// Release 1.5.0 created the hybrid built-in contexts with another algorithm, which its exports name.
+func TestBuiltInContextChangesItsAlgorithmOnlyIfNamed(t *testing.T) {
+	upgraded, fresh := newTenant(t), newTenant(t)
+	for _, spec := range contexts.DefaultContexts() {
+		if spec.Name != "health-records" {
+			continue
+		}
+		_, err := fresh.Engine.Contexts.CreateContext(t.Context(), fresh.Engine.Admission.ApplianceCall("test", enginetest.TenantID), spec)
+		fresh.Check(err)
+
+		spec.Algorithm = ""
+		_, err = upgraded.Engine.Contexts.CreateContext(t.Context(), upgraded.Engine.Admission.ApplianceCall("test", enginetest.TenantID), spec)
+		upgraded.Check(err)
+	}
+
+	named := string(upgraded.export().YAML())
+	omitted := strings.Replace(named, `algorithm: "X25519MLKEM768+AES-256-GCM"`, "", 1)
+	if omitted == named {
+		t.Fatalf("the export does not name the former algorithm:\n%s", named)
+	}
+	if changes := slices.Concat(upgraded.apply(named).Changes, upgraded.apply(omitted).Changes, fresh.apply(omitted).Changes); len(changes) > 0 {
+		t.Errorf("got %s, want no changes", encode(changes))
+	}
+
+	plan := fresh.apply(named)
+	if plan.Count(Done) != 1 || !strings.Contains(encode(plan), "the approved alternative is P256MLKEM768") {
+		t.Errorf("got %s, want one change with a warning", encode(plan))
 	}
 }

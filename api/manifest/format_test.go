@@ -41,8 +41,8 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 		api      []any
 		excluded string
 	}{
-		{Context{}, []any{wire.Context{}, wire.CreateContextRequest{}, wire.ChangeContextRequest{}}, versions + "transit"}, // as transit_keys
-		{Key{}, []any{wire.Key{}, wire.CreateKeyRequest{}}, versions + "fips label deleted"},                               // derived by the server
+		{Context{}, []any{wire.Context{}, wire.CreateContextRequest{}, wire.ChangeContextRequest{}}, versions + "blocked transit"}, // as transit_keys
+		{Key{}, []any{wire.Key{}, wire.CreateKeyRequest{}}, versions + "fips label deleted"},                                       // derived by the server
 		{Policy{}, []any{wire.Policy{}, wire.CreatePolicyRequest{}}, ""},
 		{Issuer{}, []any{wire.Issuer{}, wire.CreateIssuerRequest{}, wire.SetIssuerKeysRequest{}}, "keys"}, // as jwks
 		{struct{}{}, []any{wire.IssuerKey{}}, "type public_key algorithm"},                                // as a JWK

@@ -30,7 +30,7 @@ func wireContext(info contexts.ContextInfo) wire.Context {
 		},
 		Layers: wireLayers(c.Layers), RotationDays: int(c.RotationDays), RotateAfter: c.RotateAfter,
 		SelfService: c.SelfService, MinimumVersion: c.MinimumVersion, Revision: c.Revision,
-		Consistency: c.Consistency.String(), ClientKeySeconds: int(c.ClientKeySeconds),
+		Consistency: c.Consistency.String(), ClientKeySeconds: int(c.ClientKeySeconds), Blocked: info.Blocked,
 	}
 	for _, name := range c.Allowed {
 		out.AlgorithmPolicy.AllowedAlgorithms = append(out.AlgorithmPolicy.AllowedAlgorithms, string(name))
@@ -62,7 +62,7 @@ func (s *Server) createContext(x *exchange, in *wire.CreateContextRequest) error
 	}
 	x.setCreated(contextsPath + "/" + record.Name)
 	resp := wireContext(contexts.ContextInfo{Record: record})
-	resp.Warnings = contexts.ContextAdvice(record)
+	resp.Warnings = append(contexts.ContextAdvice(record), contexts.ApprovalWarnings(record.Algorithm)...)
 	return x.respond(resp)
 }
 
@@ -175,6 +175,7 @@ func (x *exchange) respondContext(detail *contexts.ContextDetail, err error) err
 	if detail.Derived != nil {
 		d := wireDerived(detail.Derived)
 		out.Derived = &d
+		out.RecommendedAlgorithm = string(detail.Recommended)
 	}
 	for _, v := range detail.Versions {
 		out.Versions = append(out.Versions, wire.ContextVersion{

@@ -91,8 +91,11 @@ type Context struct {
 	// The revision to send when updating the context.
 	Revision uint32             `json:"revision"`
 	Transit  *TransitProperties `json:"transit,omitempty"`
-	// Warnings about the change just made, or about an algorithm that does not meet the classification's requirements.
+	// Warnings about the change just made, about an algorithm that does not meet the classification's requirements, or
+	// about a key version that the node's FIPS mode blocks.
 	Warnings []string `json:"warnings,omitempty"`
+	// Why the FIPS mode of the responding node allows no encryption in the context, whatever its status is.
+	Blocked string `json:"blocked,omitempty"`
 }
 
 // AlgorithmPolicy is used in Context.AlgorithmPolicy.
@@ -3551,6 +3554,9 @@ type ContextDetail struct {
 	Context
 	// The requirements derived from the context's data classification.
 	Derived *Derived `json:"derived,omitempty"`
+	// The algorithm in derived, or its FIPS-approved alternative. It is one that is not approved only if the context
+	// already uses it and the node's FIPS mode is disabled.
+	RecommendedAlgorithm string `json:"recommended_algorithm,omitempty"`
 	// The versions, newest first.
 	Versions []ContextVersion `json:"versions"`
 	// The number of applications with a grant for the context. Not returned to applications.

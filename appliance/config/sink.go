@@ -299,7 +299,8 @@ func (c *SinkConfig) Target(mode algs.Mode) sink.Target {
 		to.Token = c.readToken
 	}
 	if c.HMACKeyFile+c.HMACKey != "" {
-		to.Key, to.FIPS = c.readHMACKey, mode
+		to.Key = c.readHMACKey
+		to.FIPS = mode
 	}
 	return to
 }

@@ -25,12 +25,24 @@ func TestRoleHintDependsOnPermissions(t *testing.T) {
 }
 
 func TestRecommendationIsNotShownAsInUse(t *testing.T) {
-	const inUse, recommended = "AES-256-GCM", "X25519MLKEM768"
-	d := &wire.Derived{Algorithm: recommended, Detail: wire.DerivedDetail{Summary: recommended + " protects the data"}}
+	const inUse, recommended = "AES-256-GCM", "P256MLKEM768"
+	c := &wire.ContextDetail{RecommendedAlgorithm: recommended, Derived: &wire.Derived{Algorithm: "X25519MLKEM768"}}
+	c.Layers = new(wire.Layers)
 	for algorithm, want := range map[string]string{inUse: recommended + " (not in use)", recommended: "the algorithm in use"} {
-		if got := classificationFacts(algorithm, new(wire.Layers), d)[0].Value.Text; got != want {
+		c.Algorithm = algorithm
+		if got := classificationFacts(c)[0].Value.Text; got != want {
 			t.Errorf("%s: got %q, want %q", algorithm, got, want)
 		}
+	}
+}
+
+func TestBlockedContextIsNotShownAsActive(t *testing.T) {
+	c := &wire.ContextDetail{Context: wire.Context{Status: "active", Blocked: "encryption fails"}}
+	if got := contextStatusCell(&c.Context); got.Text != "blocked" || got.State != "bad" {
+		t.Errorf("got the status %+v, want a red badge that says blocked", got)
+	}
+	if got := contextAlert(c); got == nil || got.Lines[0] != "Encryption fails." {
+		t.Errorf("got the alert %+v, want the reason", got)
 	}
 }
 

@@ -33,7 +33,7 @@ func changeAlgorithmFields(v *request, c *wire.Context) ([]field, error) {
 		return nil, nil
 	}
 	f, err := algorithmField(v, choice{Value: c.Algorithm, Label: c.Algorithm + " (in use)"},
-		"Changing the algorithm creates a key version. Existing data stays decryptable.")
+		"Changing the algorithm creates a key version. "+existingData(c))
 	fields := []field{f}
 	if p := c.AlgorithmPolicy; p.MinimumBits > 0 || p.RequireQuantumSafe {
 		required := fmt.Sprintf("a strength of %d bits", p.MinimumBits)
@@ -49,6 +49,14 @@ func changeAlgorithmFields(v *request, c *wire.Context) ([]field, error) {
 		})
 	}
 	return fields, err
+}
+
+// existingData describes what a change of a context's algorithm does to the data that it has encrypted.
+func existingData(c *wire.Context) string {
+	if c.Blocked != "" {
+		return "Existing data is not re-encrypted, so the change does not unblock it."
+	}
+	return "Existing data stays decryptable and is not re-encrypted."
 }
 
 // unchangedContext returns a request that keeps all settings of a context. The API resets those that a request omits.
@@ -83,11 +91,7 @@ func relaxPolicy(v *request, in *wire.ChangeContextRequest) (changes []string, e
 
 // recommendationButtons offers to switch a context to the algorithm that its classification recommends on this node.
 func recommendationButtons(v *request, c *wire.ContextDetail) []link {
-	if c.Layers == nil || c.Transit != nil || c.Derived.Algorithm == c.Algorithm || !v.can(rbac.ChangeContext) {
-		return nil
-	}
-	// In FIPS mode, the context may already use the approved substitute.
-	if r, err := v.api.ExplainContext(v.ctx, *c.Layers); err != nil || r.Algorithm == c.Algorithm {
+	if c.Layers == nil || c.Transit != nil || c.RecommendedAlgorithm == c.Algorithm || !v.can(rbac.ChangeContext) {
 		return nil
 	}
 	return v.buttons(c.Name, "apply-recommendation")
@@ -103,14 +107,12 @@ func recommendedChange(v *request, name string) (in wire.ChangeContextRequest, e
 		return in, nil, errNotFound
 	}
 	in = unchangedContext(&c.Context)
-	r, err := v.api.ExplainContext(v.ctx, *c.Layers)
-	if err != nil || r.Algorithm == c.Algorithm {
-		return in, []string{"The context already uses the recommended algorithm, " + c.Algorithm + "."}, err
+	if c.RecommendedAlgorithm == c.Algorithm {
+		return in, []string{"The context already uses the recommended algorithm, " + c.Algorithm + "."}, nil
 	}
-	in.Algorithm = r.Algorithm
-	effects = []string{"A new key version encrypts with " + r.Algorithm + " instead of " + c.Algorithm +
-		". Existing data stays decryptable and is not re-encrypted."}
-	if r.Derived.QuantumResistant {
+	in.Algorithm = c.RecommendedAlgorithm
+	effects = []string{"A new key version encrypts with " + in.Algorithm + " instead of " + c.Algorithm + ". " + existingData(&c.Context)}
+	if c.Derived.QuantumResistant {
 		effects = append(effects, "A post-quantum algorithm adds over 1 KB to each ciphertext. Check that your database columns have room.")
 	}
 	relaxed, err := relaxPolicy(v, &in)

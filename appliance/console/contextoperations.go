@@ -130,9 +130,16 @@ var contextOperations = []*operation{
 }
 
 // doneWithWarning shows the warning of a successful operation, if there is one.
-func doneWithWarning(warning string) (out outcome) {
-	if warning != "" {
-		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: []string{warning}}}}}
+func doneWithWarning(warning string) outcome {
+	if warning == "" {
+		return outcome{}
+	}
+	return doneWithWarnings([]string{warning})
+}
+
+func doneWithWarnings(warnings []string) (out outcome) {
+	if len(warnings) > 0 {
+		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: warnings}}}}
 	}
 	return out
 }
@@ -167,7 +174,9 @@ func createContext(v *request, _ string, f formValues) (outcome, error) {
 		in.RotationDays = &days
 	}
 	made, err := v.api.CreateContext(v.ctx, in)
-	return outcome{returnURL: contextURL(made.Name)}, err
+	out := doneWithWarnings(made.Warnings)
+	out.returnURL = contextURL(made.Name)
+	return out, err
 }
 
 // parseLayers returns the data classification in a form, or nil if the user left it empty.
@@ -229,8 +238,11 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 	if f.checked("strict") {
 		in.Consistency = "strict"
 	}
-	_, err = v.api.ChangeContext(v.ctx, name, in)
-	return outcome{}, err
+	changed, err := v.api.ChangeContext(v.ctx, name, in)
+
+	// The context's page shows the warnings that last.
+	news := slices.DeleteFunc(changed.Warnings, func(w string) bool { return slices.Contains(c.Warnings, w) })
+	return doneWithWarnings(news), err
 }
 
 // explainContextOperation previews the algorithm for a data classification without creating a context.

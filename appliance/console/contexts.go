@@ -28,7 +28,7 @@ func contextPage(v *request) (*page, error) {
 		Buttons: v.buttons(c.Name, "rotate-context", "change-context", "context-minimum", change, "delete-context"),
 	}
 	facts := []fact{
-		{"Status", stateCell(c.Status)}, {"Algorithm in use", text(c.Algorithm)}, {"Key rotation", text(formatRotation(c.RotationDays, c.RotateAfter))},
+		{"Status", contextStatusCell(&c.Context)}, {"Algorithm in use", text(c.Algorithm)}, {"Key rotation", text(formatRotation(c.RotationDays, c.RotateAfter))},
 		{"Authorization consistency", text(map[string]string{"strict": "strict (quorum check on every request)"}[c.Consistency])},
 		{"Self-service grants", boolCell(c.SelfService)}, {"Created", timeCell(c.CreatedAt)},
 	}
@@ -36,16 +36,14 @@ func contextPage(v *request) (*page, error) {
 		facts[3].Value.Text = "lease (each node authorizes requests locally while it holds a lease)"
 	}
 	if c.Layers != nil && c.Derived != nil {
-		facts = append(facts, classificationFacts(c.Algorithm, c.Layers, c.Derived)...)
+		facts = append(facts, classificationFacts(&c)...)
 	}
 	if c.MinimumVersion > 0 {
 		facts = append(facts, fact{"Minimum key version", countCell(c.MinimumVersion)})
 	}
 	p.Sections = []section{{Facts: append(facts, transitFacts(&c.Context)...), Buttons: recommendationButtons(v, &c)}}
 	p.Sections[0].Buttons = append(p.Sections[0].Buttons, link{Text: "Certificates", URL: contextCertificatesURL(c.Name)})
-	if len(c.Warnings) > 0 {
-		p.Alert = &alert{Level: "warn", Lines: c.Warnings}
-	}
+	p.Alert = contextAlert(&c)
 	answers, err := v.profileSections(&profile{
 		noun: "context", query: client.AccessQuery{Context: c.Name}, records: recordsOf("object", "context:"+c.Name),
 		access: v.contextGrantees(&c.Context, ""),
@@ -63,10 +61,32 @@ func contextPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p.Sections = append(p.Sections, versions)
-	if c.Status == "active" && c.Transit == nil {
+	if c.Status == "active" && c.Blocked == "" && c.Transit == nil {
 		p.Sections = append(p.Sections, contextExample(v, &c.Context))
 	}
 	return p, nil
+}
+
+// contextStatusCell returns a context's status badge. One that the node's FIPS mode blocks is not shown as active.
+func contextStatusCell(c *wire.Context) cell {
+	if c.Blocked != "" && c.Status == "active" {
+		return stateCell("blocked")
+	}
+	return stateCell(c.Status)
+}
+
+func contextAlert(c *wire.ContextDetail) *alert {
+	switch {
+	case c.Blocked != "":
+		return &alert{
+			Level: "bad", Lines: append([]string{sentence(c.Blocked)}, c.Warnings...),
+			Next: "An administrator can list the fixes with 'cryptoserve fips check'.",
+		}
+	case len(c.Warnings) > 0:
+		return &alert{Level: "warn", Lines: c.Warnings}
+	default:
+		return nil
+	}
 }
 
 // contextExample shows how to encrypt in a context, with commands that the user's roles allow.
@@ -103,11 +123,11 @@ func transitFacts(c *wire.Context) []fact {
 }
 
 // classificationFacts summarizes a context's data classification and the algorithm that it recommends.
-func classificationFacts(inUse string, l *wire.Layers, d *wire.Derived) []fact {
-	inputs := append([]string{l.DataIdentity.Sensitivity + " sensitivity"}, l.Regulatory.Frameworks...)
+func classificationFacts(c *wire.ContextDetail) []fact {
+	inputs := append([]string{c.Layers.DataIdentity.Sensitivity + " sensitivity"}, c.Layers.Regulatory.Frameworks...)
 	recommended := text("the algorithm in use")
-	if d.Algorithm != inUse {
-		recommended = text(d.Algorithm + " (not in use)")
+	if c.RecommendedAlgorithm != c.Algorithm {
+		recommended = text(c.RecommendedAlgorithm + " (not in use)")
 	}
 	return []fact{{"Algorithm recommendation", recommended}, {"Data classification", listCell(inputs, "none")}}
 }

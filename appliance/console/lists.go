@@ -23,7 +23,7 @@ func contextsPage(v *request) (*page, error) {
 		if c.Transit != nil && c.Transit.Deleted {
 			c.Status += " (key deleted)"
 		}
-		return []cell{linkCell(c.Name, "contexts", c.Name), text(c.Algorithm), stateCell(c.Status), countCell(c.Version), text(c.Description)}
+		return []cell{linkCell(c.Name, "contexts", c.Name), text(c.Algorithm), contextStatusCell(c), countCell(c.Version), text(c.Description)}
 	})
 	return &page{
 		Title: "Contexts", Buttons: v.buttons("", "create-context"), Sections: []section{{Filter: v.nameFilter("contexts", v.statusFilter()), Table: t}},
@@ -68,7 +68,7 @@ func contextKeysSection(v *request) (section, error) {
 		}
 		t.Rows = append(t.Rows, []cell{
 			linkCell(c.Name, "contexts", c.Name), linkCell(c.KeyID, "versions", c.KeyID), countCell(c.Version),
-			text(c.Algorithm), stateCell(c.Status),
+			text(c.Algorithm), contextStatusCell(&c),
 		})
 	}
 

@@ -162,7 +162,7 @@ var stateLevels = map[string]string{
 	"operational": "good", "active": "good", "healthy": "good", "done": "good", "executed": "good", "approved": "good",
 	"pending": "warn", "waiting": "warn", "degraded": "warn", "suspended": "warn", "running": "warn", "expires soon": "warn",
 	"failed": "bad", "compromised": "bad", "unreachable": "bad", "unhealthy": "bad", "sealed": "bad",
-	"disabled": "bad", "departed": "bad", "rejected": "bad", "denied": "bad",
+	"disabled": "bad", "departed": "bad", "rejected": "bad", "denied": "bad", "blocked": "bad",
 }
 
 // stateCell returns a status badge. The badge always includes text, so color is never the only indicator.

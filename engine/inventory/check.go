@@ -26,6 +26,8 @@ type Issue struct {
 type Checker struct {
 	Tenant
 	Policy algs.Policy
+	// Current is the policy of the node that reports the issues, under which their fixes must work.
+	Current algs.Policy
 	// Objecting returns the names of the tenant's policies that allow a context's algorithm but deny another. It may
 	// be nil.
 	Objecting func(c *entity.Context, other algs.Row) []string
@@ -114,7 +116,7 @@ func (c *Checker) key(k *Key, unreadable bool) []Issue {
 	case KindLegacy:
 		return []Issue{{
 			KindLegacy, k.ID, fmt.Sprintf("decryption fails for %d imported %s key(s)%s", k.Count, name, used),
-			fmt.Sprintf("rewrap the data in context %s and all other data under imported master key %d, then "+
+			c.restoreAccess(k.Algorithm) + fmt.Sprintf("rewrap the data in context %s and all other data under imported master key %d, then "+
 				"destroy that key with 'cryptoserve legacy destroy MASTER-NUMBER --reason TEXT'", k.Context, k.Version),
 		}}
 	}
@@ -128,7 +130,7 @@ func (c *Checker) key(k *Key, unreadable bool) []Issue {
 	} else {
 		fails, fix = "operations on new data fail", fix+"deactivate "+k.ID+"'"
 	}
-	return []Issue{{k.Kind, k.Name, fmt.Sprintf("%s: the key uses %s%s", fails, name, used), fix}}
+	return []Issue{{k.Kind, k.Name, fmt.Sprintf("%s: the key uses %s%s", fails, name, used), c.restoreAccess(k.Algorithm) + fix}}
 }
 
 func (c *Checker) context(k *Key, unreadable bool, used string) []Issue {
@@ -139,7 +141,7 @@ func (c *Checker) context(k *Key, unreadable bool, used string) []Issue {
 	if k.ID != record.ActiveKey {
 		return []Issue{{
 			KindContext, k.Name, fmt.Sprintf("decryption fails for version %d, which uses %s%s", k.Version, k.Algorithm.Name, used),
-			rewrap(k.Version + 1),
+			c.restoreAccess(k.Algorithm) + rewrap(k.Version+1),
 		}}
 	}
 	instead, ok := algs.Lookup(k.Algorithm.Instead)
@@ -158,9 +160,10 @@ func (c *Checker) context(k *Key, unreadable bool, used string) []Issue {
 	if unreadable {
 		fails, fix = "encryption and decryption fail", fix+", "+rewrap(record.NextVersion())
 	}
-	list := []Issue{{KindContext, k.Name, fmt.Sprintf("%s: the context uses %s%s", fails, k.Algorithm.Name, used), fix}}
+	first := c.restoreAccess(k.Algorithm)
+	list := []Issue{{KindContext, k.Name, fmt.Sprintf("%s: the context uses %s%s", fails, k.Algorithm.Name, used), first + fix}}
 	if record.Transit != nil && record.Transit.Derived {
-		list[0].Fix = fixDerived(k)
+		list[0].Fix = first + fixDerived(k)
 		return list
 	}
 	if c.Objecting != nil {
@@ -172,6 +175,26 @@ func (c *Checker) context(k *Key, unreadable bool, used string) []Issue {
 		}
 	}
 	return list
+}
+
+// restoreAccess returns the first step of a fix that reads existing data, or "" if the node can read that data now.
+func (c *Checker) restoreAccess(row algs.Row) string {
+	if c.Current.Allows(row, algs.Process) {
+		return ""
+	}
+
+	var steps []string
+	if c.Current.Mode == algs.Enabled {
+		steps = append(steps, "set fips.mode to preferred")
+	}
+	if c.Current.ValidatedOnly {
+		steps = append(steps, "unset fips.validated_only")
+	}
+	if c.Current.Enforced {
+		steps = append(steps, "remove GODEBUG=fips140=only")
+	}
+	return "this node cannot read the data, so first have an operator " + strings.Join(steps, ", ") +
+		" and restart the nodes (see runbooks/enable-fips.md); then "
 }
 
 // fixDerived returns the fix for a derived transit key, which cannot change its algorithm or format.
@@ -188,9 +211,8 @@ func (c *Checker) Choices(requests []Seen[Request]) (list []Issue) {
 				list = append(list, Issue{
 					KindContext, record.Name, fmt.Sprintf("its algorithm policy allows %s, so requests that choose it fail, "+
 						"and so does any change to the context", name),
-					"set another list with 'cryptoserve context change " + record.Name + " --allow ALGORITHM', and rewrap any " +
-						"data " +
-						"that was encrypted with " + string(name),
+					c.restoreAccess(rowOf(name)) + "set another list with 'cryptoserve context change " + record.Name +
+						" --allow ALGORITHM', and rewrap any data that was encrypted with " + string(name),
 				})
 			}
 		}
@@ -215,7 +237,8 @@ func (c *Checker) Choices(requests []Seen[Request]) (list []Issue) {
 		case r.Action == rbac.HashPassword || r.Action == rbac.VerifyPassword:
 			fix = "have the application replace each hash for which a node in mode preferred returns needs_rehash"
 		case r.Context != "":
-			fix = "have the application use the context's algorithm, and rewrap the data that it encrypted otherwise"
+			fix = c.restoreAccess(rowOf(r.Algorithm)) +
+				"have the application use the context's algorithm, and rewrap the data that it encrypted otherwise"
 		}
 		if r.Context != "" {
 			what += " in context " + r.Context

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,10 +20,11 @@ func (a *app) contextCommand() *cobra.Command {
 			Use: "list", Short: "List contexts", Long: `List the contexts that you have access to, sorted by name.`,
 			Example: "  cryptoserve context list --output json",
 		}, true, (*client.Client).AllContexts, []any{"NAME", "ALGORITHM", "FORMAT", "STATUS", "VERSION", "KEY ID", "DESCRIPTION"}, func(c wire.Context) []any {
+			status := contextStatus(&c)
 			if c.Transit != nil && c.Transit.Deleted {
-				c.Status += " (key deleted)"
+				status += " (key deleted)"
 			}
-			return []any{c.Name, c.Algorithm, formatName(c.Format), c.Status, c.Version, c.KeyID, c.Description}
+			return []any{c.Name, c.Algorithm, formatName(c.Format), status, c.Version, c.KeyID, c.Description}
 		}),
 		{
 			Use: "rotate NAME", Short: "Rotate a context's key",
@@ -46,7 +48,10 @@ decrypted; 'cryptoserve rewrap' re-encrypts them under the new version.`,
 			Use: "show NAME", Short: "Show a context",
 			Long: `Show a context and its key versions, newest first. The output also lists the requirements
 derived from the context's data classification and the reasons for them.`,
-			Example: "  cryptoserve context show user-pii", RunE: printResultOfArg(a, (*client.Client).Context, contextView),
+			Example: "  cryptoserve context show user-pii",
+			RunE: printResultOfArg(a, (*client.Client).Context, func(c wire.ContextDetail) table {
+				return contextView(c).addAll("warning", c.Warnings)
+			}),
 		},
 		a.contextChangeCommand(),
 		a.requireConfirmation("context.disable", false, targetFromArg, &cobra.Command{
@@ -77,7 +82,7 @@ No context is created. FILE contains the classification as JSON:
 					return err
 				}
 				return callAndPrint(cmd.Context(), a, withArg((*client.Client).ExplainContext, *layers), func(r wire.ExplainResponse) table {
-					return append(table{{"algorithm", r.Algorithm}}, derivedView(&r.Derived)...)
+					return append(table{{"algorithm", r.Algorithm}}, derivedView(&r.Derived, r.Algorithm)...)
 				})
 			},
 		},
@@ -94,11 +99,22 @@ func formatName(format int) any {
 	return format
 }
 
+// contextStatus returns a context's status for display. One that the node's FIPS mode blocks is not shown as active.
+func contextStatus(c *wire.Context) string {
+	if c.Blocked != "" && c.Status == "active" {
+		return "blocked"
+	}
+	return c.Status
+}
+
 func contextView(c wire.ContextDetail) table {
 	view := table{
 		{"name", c.Name}, {"description", c.Description}, {"algorithm", c.Algorithm}, {"format", formatName(c.Format)}, {"derivation", c.Derivation},
-		{"status", c.Status}, {"enforcement", c.AlgorithmPolicy.Enforcement}, {"key id", c.KeyID}, {"rotation days", c.RotationDays},
+		{"status", contextStatus(&c.Context)}, {"enforcement", c.AlgorithmPolicy.Enforcement}, {"key id", c.KeyID}, {"rotation days", c.RotationDays},
 		{"self-service", c.SelfService}, {"consistency", c.Consistency}, {"client key seconds", c.ClientKeySeconds}, {"revision", c.Revision},
+	}
+	if c.Blocked != "" {
+		view = append(view, table{{"blocked", c.Blocked}, {"next step", "an administrator can list the fixes with 'cryptoserve fips check'"}}...)
 	}
 	if t := c.Transit; t != nil {
 		view = append(view, table{
@@ -119,14 +135,14 @@ func contextView(c wire.ContextDetail) table {
 		view = append(view, []any{fmt.Sprintf("version %d", v.Version), []string{v.KeyID, v.State, v.Algorithm, v.CreatedAt}})
 	}
 	if c.Derived != nil {
-		view = append(view, derivedView(c.Derived)...)
+		view = append(view, derivedView(c.Derived, cmp.Or(c.RecommendedAlgorithm, c.Derived.Algorithm))...) // older nodes omit it
 	}
 	return view
 }
 
-func derivedView(d *wire.Derived) table {
+func derivedView(d *wire.Derived, recommended string) table {
 	return table{
-		{"recommended algorithm", d.Algorithm}, {"minimum security bits", d.MinimumSecurityBits}, {"quantum-resistant", d.QuantumResistant},
+		{"recommended algorithm", recommended}, {"minimum security bits", d.MinimumSecurityBits}, {"quantum-resistant", d.QuantumResistant},
 		{"recommended rotation", fmt.Sprintf("%d days", d.RotationDays)}, {"audit level", d.AuditLevel},
 		{"other algorithms", []string{d.Suite.Signing, d.Suite.MAC, d.Suite.KDF, d.Suite.Hash}},
 	}.addAll("rationale", d.Rationale)

@@ -13,11 +13,17 @@ const (
 		`"layers":{"data_identity":{"category":"health","sensitivity":"critical"}},"rotation_days":30,"rotate_after":5,"self_service":true,` +
 		`"consistency":"strict","revision":7,"warnings":["it is weaker"],"versions":[{"key_id":"key_invoices_1","version":1,"state":"active",` +
 		`"algorithm":"AES-256-GCM","created_at":"2031-01-01T00:00:00Z"}],"grants":2,"derived":` + cannedDerived + `}`
+	cannedBlocked = `{"name":"records","description":"","algorithm":"X25519MLKEM768+AES-256-GCM","format":4,"derivation":"salted",` +
+		`"status":"active","key_id":"key_records_1","version":1,"created_at":"2031-01-01T00:00:00Z","algorithm_policy":{"enforcement":"enforce",` +
+		`"allowed_algorithms":[],"minimum_bits":0,"require_quantum_safe":true},"rotation_days":0,"rotate_after":0,"self_service":false,` +
+		`"consistency":"lease","revision":0,"blocked":"encryption fails","versions":[],` +
+		`"recommended_algorithm":"P256MLKEM768+AES-256-GCM","derived":` + cannedDerived + `}`
 )
 
 func init() {
 	cannedOf = append(cannedOf, map[string]string{
 		"GET /api/v1/contexts/invoices":          cannedDetail,
+		"GET /api/v1/contexts/records":           cannedBlocked,
 		"PUT /api/v1/contexts/invoices":          cannedDetail,
 		"POST /api/v1/contexts/invoices/disable": cannedDetail,
 		"POST /api/v1/contexts/invoices/enable":  cannedDetail,

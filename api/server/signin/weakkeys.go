@@ -49,7 +49,8 @@ func (f *keyFilter) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	f.removed.Store(&weak)
-	response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(rest)), int64(len(rest))
+	response.Body = io.NopCloser(bytes.NewReader(rest))
+	response.ContentLength = int64(len(rest))
 	return response, nil
 }
 

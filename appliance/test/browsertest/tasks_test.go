@@ -103,6 +103,8 @@ func (w *workday) createContext() {
 	b.fillIn("algorithm", "ChaCha20-Poly1305")
 	b.saveScreenshot("task-context.png")
 	b.follow("Create context")
+	b.requireText("the approved alternative is AES-256-GCM")
+	b.follow("Continue")
 	b.found(`Algorithm in use\s+(ChaCha20-Poly1305)`)
 }
 
@@ -148,7 +150,7 @@ func (w *workday) applyRecommendation() {
 	b.follow("Contexts", "cards", "Apply recommendation")
 	b.requireText("Existing data stays decryptable")
 	b.follow("Apply recommendation")
-	b.found(`Algorithm in use\s+(X25519MLKEM768)`)
+	b.found(`Algorithm in use\s+(P256MLKEM768)`)
 	b.forbidText("Apply recommendation")
 	w.requireDecrypts(w.till, w.ciphertext)
 }

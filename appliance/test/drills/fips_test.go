@@ -15,15 +15,26 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/classify"
 )
 
-// enableFIPS moves a cluster with password users and data in a non-approved context to FIPS mode, under load.
+// enableFIPS moves a cluster with password users and data in a non-approved context to FIPS mode, under load. The
+// data in the built-in contexts must still decrypt afterward, without a rewrap.
 func enableFIPS(s *site) *outcome {
-	const page, hybrid = "enable-fips", "health-records"
+	const page, hybrid = "enable-fips", "archive"
 	section := func(heading string) []string { return sectionCommands(s.t, page, heading) }
 	s.placeholders["NAME"], s.placeholders["PASSWORD"] = "carol", filepath.Join(s.dir, "password")
 	s.placeholders["TOKEN"], s.placeholders["CIPHERTEXTS"] = s.appToken(), filepath.Join(s.dir, "record.sealed")
 	s.mustRun("echo 'a password of their own' > PASSWORD && cryptoserve user create NAME --role viewer --password-file PASSWORD")
+	for _, builtIn := range classify.Defaults() {
+		m := sample{builtIn.Name, builtIn.Name, filepath.Join(s.dir, builtIn.Name+".sealed")}
+		s.mustRun("printf " + m.text + " | cryptoserve encrypt --context " + m.context + " --token-file TOKEN -o " + m.file)
+		s.samples = append(s.samples, m)
+	}
+
+	s.mustRun("cryptoserve context create " + hybrid + " --require-quantum-safe && cryptoserve app grant demo " + hybrid + " --add")
+	s.mustRun("cryptoserve app token create demo --output json") // the access token predates the grant
+	s.write(s.hosts[0], "app.token", field(s.t, s.output, "token"))
 	s.mustRun("printf record | cryptoserve encrypt --context " + hybrid + " --token-file TOKEN -o CIPHERTEXTS")
 	s.samples = append(s.samples, sample{hybrid, "record", s.placeholders["CIPHERTEXTS"]})
 	passwords := map[string]string{"carol": s.placeholders["PASSWORD"], "owner": filepath.Join(s.hosts[0].dir, "owner.password")}
@@ -43,8 +54,8 @@ func enableFIPS(s *site) *outcome {
 	s.awaitHealthy()
 	logIn()
 	contexts := s.contextFixes(`--algorithm (\S+)'`)
-	if len(contexts) != 4 {
-		s.t.Fatalf("the check lists %v, want the four built-in hybrid contexts", contexts)
+	if len(contexts) != 1 {
+		s.t.Fatalf("the check lists %v, want only %s", contexts, hybrid)
 	}
 	for s.placeholders["CONTEXT"], s.placeholders["ALGORITHM"] = range contexts {
 		s.follow(section("3. Move contexts to approved algorithms"), nil)

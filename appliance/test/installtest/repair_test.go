@@ -153,7 +153,7 @@ func (s *site) exportCA() {
 func (s *site) enableFIPS() {
 	const (
 		page     = "enable-fips"
-		asClinic = " --context health-records --token-file app_clinic_*.json "
+		asClinic = " --context archive --token-file app_clinic_*.json "
 	)
 	fixContexts := func(command, placeholder, pattern string) {
 		report := s.alice("cryptoserve fips check --output json || test $? = 5")
@@ -161,7 +161,8 @@ func (s *site) enableFIPS() {
 			s.follow(nil, page, command, "CONTEXT", fix[1], placeholder, fix[2])
 		}
 	}
-	s.alice("cryptoserve app create clinic --grant health-records --out-dir .\n" +
+	s.alice("cryptoserve context create archive --require-quantum-safe\n" +
+		"cryptoserve app create clinic --grant archive --out-dir .\n" +
 		"echo record | cryptoserve encrypt" + asClinic + "-o record.enc")
 	s.follow(nil, page, "inventory")
 	s.follow(nil, page, "fips.mode=preferred")
@@ -170,7 +171,7 @@ func (s *site) enableFIPS() {
 		s.desk.run(asUser(user, s.line(runbook(page), "login", "NAME", user)+" --password-stdin <password"))
 	}
 	fixContexts("context change", "ALGORITHM", ` (\S+) --algorithm (\S+)'`)
-	s.follow(nil, page, "rewrap", "CONTEXT", "health-records", "TOKEN", "app_clinic_*.json", "CIPHERTEXTS", "record.enc")
+	s.follow(nil, page, "rewrap", "CONTEXT", "archive", "TOKEN", "app_clinic_*.json", "CIPHERTEXTS", "record.enc")
 	fixContexts("minimum-version", "VERSION", ` (\S+) (\d+)'`)
 	s.desk.await(asUser("alice", s.block(runbook(page), "must exit with 0")))
 	s.follow(nil, page, "fips.mode=enabled", "NODE", s.nodes[1].name)

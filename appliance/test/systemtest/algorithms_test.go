@@ -34,6 +34,15 @@ func newKey(owner *caller, algorithm, protection string) string {
 	return name
 }
 
+// useFormerHybrid gives a built-in context the algorithm that it has in clusters from before 1.6.0.
+func useFormerHybrid(owner *caller, name string) {
+	path := contextsPath + "/" + name
+	c := requestOK[wire.ContextDetail](owner, http.MethodGet, path, nil)
+	requestOK[wire.ContextDetail](owner, http.MethodPut, path, wire.ChangeContextRequest{
+		Revision: c.Revision, Algorithm: "X25519MLKEM768+AES-256-GCM", Layers: c.Layers,
+	})
+}
+
 // allowOverrides lets requests choose any algorithm in a built-in context.
 func allowOverrides(owner *caller, context string) {
 	owner.d.t.Helper()
@@ -177,6 +186,7 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 		frames["default/"+algorithm] = requestOK[wire.EncryptResponse](app, http.MethodPost, encryptPath,
 			wire.EncryptRequest{Context: "default", Plaintext: []byte("p"), Algorithm: algorithm}).Ciphertext
 	}
+	useFormerHybrid(owner, "quantum-ready")
 	frames["quantum-ready/"] = app.encrypt("quantum-ready", "p").Ciphertext
 	keys := map[string]string{} // name -> purpose
 	for _, row := range requestOK[wire.AlgorithmsResponse](app, http.MethodGet, algorithmsPath, nil).Algorithms {
@@ -193,6 +203,11 @@ func TestInvariant05FIPSRoutesTimesAlgorithms(t *testing.T) {
 	status := requestOK[wire.FIPSResponse](app, http.MethodGet, fipsPath, nil)
 	if status.Mode != "enabled" || !status.ModuleEnabled || !status.ValidatedModule || status.Module != "v1.0.0" {
 		t.Fatalf("got FIPS status %+v, want mode enabled with the validated module v1.0.0 active", status)
+	}
+	for _, c := range requestOK[wire.ContextsResponse](owner, http.MethodGet, contextsPath, nil).Contexts {
+		if want := c.Name == "quantum-ready"; (c.Blocked != "") != want || c.Status != "active" {
+			t.Errorf("%s: got the status %s and blocked %q, want active and blocked = %t", c.Name, c.Status, c.Blocked, want)
+		}
 	}
 	rows := requestOK[wire.AlgorithmsResponse](app, http.MethodGet, algorithmsPath, nil).Algorithms
 	if len(rows) < 80 {

@@ -32,8 +32,9 @@ func TestBackupAndHSMSufficeToDecrypt(t *testing.T) {
 	secret := map[string]any{"data": map[string]string{"value": strings.Repeat("x", 60<<10)}}
 	requestOK[map[string]any](vault, "POST", "/v1/secret/data/large", secret)
 
-	// These built-in contexts use AES-256-GCM, AES-128-GCM and the hybrid algorithm, whose key is always stored.
-	contexts := []string{"user-pii", "session-tokens", "health-records"}
+	// These built-in contexts use AES-256-GCM, AES-128-GCM and both hybrid defaults, whose keys are always stored.
+	useFormerHybrid(owner, "backup-data")
+	contexts := []string{"user-pii", "session-tokens", "health-records", "backup-data"}
 	encryptWithNewVersions := func() (list []wire.EncryptResponse) {
 		for _, name := range contexts {
 			requestOK[wire.RotateResponse](owner, "POST", "/api/v1/contexts/"+name+"/rotate", struct{}{})

@@ -39,7 +39,7 @@ func TestConsoleForms(t *testing.T) {
 		t.Errorf("the change to the algorithm policy is not announced: %s", text)
 	}
 	accepted("apply-recommendation/cards")
-	if c := requestOK[wire.ContextDetail](owner, http.MethodGet, "/api/v1/contexts/cards", nil); c.Algorithm != c.Derived.Algorithm ||
+	if c := requestOK[wire.ContextDetail](owner, http.MethodGet, "/api/v1/contexts/cards", nil); c.Algorithm != "P256MLKEM768+AES-256-GCM" ||
 		c.Description != "kept" || c.RotationDays != 7 || c.RotateAfter != 1000000 || !c.SelfService {
 		t.Errorf("after the recommendation: %+v", c.Context)
 	}

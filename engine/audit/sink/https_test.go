@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -89,4 +90,18 @@ func (b *lockedBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.b.String()
+}
+
+func TestFIPSModeRejectsShortHMACKey(t *testing.T) {
+	for _, c := range []struct {
+		mode     algs.Mode
+		keyBytes int
+		rejected bool
+	}{{algs.Preferred, 13, false}, {algs.Enabled, 13, true}, {algs.Enabled, 14, false}} {
+		key := func() (sensitive.Bytes, error) { return sensitive.New(make([]byte, c.keyBytes)), nil }
+		target := &HTTPS{URL: "https://collector.invalid", Key: key, FIPS: c.mode}
+		if _, err := target.open(t.Context(), options{}); (err != nil) != c.rejected {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
 }

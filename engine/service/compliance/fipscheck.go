@@ -184,6 +184,7 @@ func (s *Service) checkTenantsForFIPS(
 		}
 		checker := inventory.Checker{
 			Tenant: s.tenantInventory(view, t.ID), Policy: algs.Policy{Mode: algs.Enabled, ValidatedOnly: q.ValidatedOnly},
+			Current: s.fips.Policy,
 			Objecting: func(c *entity.Context, other algs.Row) []string {
 				return s.objectingPolicies(s.policyCache.ForTenant(t.ID, view.Tenant(t.ID), epoch), c, other)
 			},

@@ -121,12 +121,42 @@ func TestFIPSCheckMatchesEnforcement(t *testing.T) {
 		if report, err := strict.Compliance.CheckFIPS(t.Context(), w.Owner(), compliance.FIPSQuery{}); err != nil || len(report.Issues) != len(rejected) {
 			t.Errorf("validated only %v: the node's own check returns %+v, %v", validatedOnly, report, err)
 		}
+		for _, name := range inContexts {
+			detail, err := strict.Contexts.Context(t.Context(), w.Owner(), name)
+			if want := slices.Contains(rejected, "context "+name); err != nil || (detail.Blocked != "") != want {
+				t.Errorf("validated only %v, %s: got blocked %q, %v, want blocked = %t", validatedOnly, name, detail.Blocked, err, want)
+			}
+		}
 		if got := strict.Compliance.BlockedByFIPS(); !maps.Equal(got, map[string]int{inventory.KindContext: len(rejected)}) {
 			t.Errorf("validated only %v: blocked %v", validatedOnly, got)
 		}
 	}
 	if got := w.Engine.Compliance.BlockedByFIPS(); got != nil {
 		t.Errorf("blocked with FIPS disabled: %v", got)
+	}
+}
+
+// A node in mode enabled cannot rewrap the data that it blocks, or move it to another key.
+func TestFIPSCheckAdviceFitsTheMode(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t)
+	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305})
+	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "choice", Allowed: []algs.Name{algs.AES256GCMSIV}})
+	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "moved", Algorithm: algs.ChaCha20Poly1305})
+	move := contexts.ContextChange{ContextSpec: contexts.ContextSpec{Algorithm: algs.AES256GCM}}
+	w.Check(testbed.Second(w.Engine.Contexts.ChangeContext(t.Context(), w.Owner(), "moved", move)))
+	w.NewKey(algs.X25519, keys.Host)
+
+	for _, mode := range []algs.Mode{algs.Preferred, algs.Enabled} {
+		report, err := nodeInMode(w, mode).Compliance.CheckFIPS(t.Context(), w.Owner(), compliance.FIPSQuery{})
+		if err != nil || len(report.Issues) != 4 {
+			t.Fatalf("mode %s: got %+v, %v, want 4 issues", mode, report, err)
+		}
+		for _, issue := range report.Issues {
+			if want := mode == algs.Enabled; strings.Contains(issue.Fix, "set fips.mode to preferred") != want {
+				t.Errorf("mode %s, %s: got the fix %q, want a change of mode = %t", mode, issue.Name, issue.Fix, want)
+			}
+		}
 	}
 }
 

@@ -21,6 +21,8 @@ type ContextInfo struct {
 	Version *keys.Version
 	// Source is set for an imported transit key, and only in a user's list. It is zero if none was recorded.
 	Source *entity.ImportSource
+	// Blocked is why this node's FIPS policy allows no encryption in the context, or "".
+	Blocked string
 }
 
 // ListedContext is a context in a list.
@@ -65,7 +67,7 @@ func (s *Service) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Li
 		}
 		return c.Name
 	}), func(c *entity.Context) ContextInfo {
-		info := ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey)}
+		info := ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey), Blocked: s.blocked(c)}
 		if subject.Kind != rbac.KindApplication {
 			info.Source = importSource(c)
 		}
@@ -154,13 +156,8 @@ func (s *Service) NewVersion(ctx context.Context, c *entity.Context, number uint
 	if !ok {
 		return nil, fault.New(fault.AlgorithmDisallowed, "engine.version", "this node does not support the context's algorithm")
 	}
-	if err := s.fips.Check(row, algs.Protect); err != nil {
+	if err := s.checkEncrypts(c); err != nil {
 		return nil, err
-	}
-	if c.Convergent() {
-		if err := s.fips.Check(algs.Convergent, algs.Protect); err != nil {
-			return nil, err
-		}
 	}
 	v := &keys.Version{
 		ID: keyring.NewKeyID(c.Name), Tenant: c.Tenant, Context: c.Name, Number: number, State: keys.Active,

@@ -102,13 +102,15 @@ func TestDefaultContexts(t *testing.T) {
 
 func TestDefaultAlgorithms(t *testing.T) {
 	t.Parallel()
-	for mode, hybrid := range map[algs.Mode]algs.Name{
-		algs.Disabled: algs.X25519MLKEM768AES256GCM, algs.Enabled: algs.P256MLKEM768AES256GCM,
-	} {
+	const hybrid = algs.P256MLKEM768AES256GCM
+	for _, mode := range []algs.Mode{algs.Disabled, algs.Enabled} {
 		w := testbed.New(t, func(c *engine.Config) { c.FIPS = mode })
 		tenant := w.NewTenant("fresh")
 		for _, spec := range contexts.DefaultContexts() {
 			w.NewContext(tenant, spec)
+			if c := w.Store.View().Tenant(tenant).Context(spec.Name); contexts.ApprovalWarnings(c.Algorithm) != nil {
+				t.Errorf("FIPS mode %s: %s uses %s, want an approved algorithm", mode, c.Name, c.Algorithm)
+			}
 		}
 		records := w.Store.View().Tenant(tenant)
 		for name, want := range map[string]algs.Name{

@@ -21,8 +21,10 @@ import (
 type ContextDetail struct {
 	ContextInfo
 
-	Derived  *classify.Derived // nil if the context has no classification layers
-	Versions []*keys.Version
+	Derived *classify.Derived // nil if the context has no classification layers
+	// Recommended is Derived.Algorithm or its approved alternative. It is empty if Derived is nil.
+	Recommended algs.Name
+	Versions    []*keys.Version
 	// Grants is the number of applications that have a grant for this context. It is -1 if the caller is an application
 	// rather than a user.
 	Grants   int
@@ -62,9 +64,13 @@ func (s *Service) contextDetail(subject *rbac.Subject, info ContextInfo) Context
 	tenant := s.store.View().Tenant(info.Record.Tenant)
 	out := ContextDetail{
 		ContextInfo: info, Derived: resolveLayers(info.Record), Versions: tenant.ContextVersions(info.Record.Name),
-		Grants:   -1,
-		Warnings: ContextAdvice(info.Record),
+		Grants: -1,
 	}
+	out.Warnings = append(ContextAdvice(info.Record), s.unreadableWarnings(info.Record, out.Versions)...)
+	if out.Derived != nil {
+		out.Recommended = s.recommended(info.Record, out.Derived.Algorithm)
+	}
+
 	if subject.Kind != rbac.KindApplication {
 		out.Grants = tenant.ContextGranteeCount(info.Record.Name)
 	}
@@ -89,7 +95,8 @@ func ContextAdvice(c *entity.Context) []string {
 	}
 	var list []string
 	if row.KeyBits < d.MinimumSecurityBits {
-		list = append(list, "the classification requires a larger key than "+string(row.Name)+" uses; the recommended algorithm is "+string(d.Algorithm))
+		list = append(list, "the classification requires a larger key than "+string(row.Name)+" uses; the recommended algorithm is "+
+			string(algs.Preferred.Choose(d.Algorithm)))
 	}
 	if d.QuantumResistant && !row.QuantumSafe {
 		list = append(list, "the classification requires quantum resistance, which "+string(row.Name)+" does not provide")
@@ -141,6 +148,10 @@ func (s *Service) ChangeContext(ctx context.Context, c *usecase.Call, name strin
 				"seconds, which rotations cannot report until the upgrade is finalized", before.ClientKeySeconds))
 		}
 
+		if next.Algorithm != before.Algorithm {
+			warnings = append(warnings, ApprovalWarnings(next.Algorithm)...)
+		}
+
 		cmd := command.ChangeContext{Context: next}
 		if next.Algorithm != before.Algorithm || next.Format != before.Format {
 			if cmd.Version, err = s.NewVersion(ctx, &next, before.NextVersion()); err != nil {
@@ -182,7 +193,7 @@ func (s *Service) reloadContext(c *usecase.Call, name string) (ContextDetail, er
 		return ContextDetail{}, err
 	}
 	version := s.store.View().Tenant(record.Tenant).Version(record.ActiveKey)
-	return s.contextDetail(c.Subject, ContextInfo{Record: record, Version: version}), nil
+	return s.contextDetail(c.Subject, ContextInfo{Record: record, Version: version, Blocked: s.blocked(record)}), nil
 }
 
 // SetContextDisabled disables or enables a context. A disabled context allows neither encryption nor decryption.

@@ -85,7 +85,8 @@ func (s *Service) checkSymmetric(o *newObject) error {
 		o.UsageMask = cmp.Or(o.UsageMask, usageMACGenerate|usageMACVerify)
 	}
 	o.UsageMask, o.Format = cmp.Or(o.UsageMask, usageEncrypt|usageDecrypt), cmp.Or(o.Format, formatRaw)
-	approved := o.Algorithm == entity.ObjectAES || isHMAC && strength.Secret(int(o.Length/8)) == ""
+	strongHMAC := isHMAC && strength.Secret(int(o.Length/8)) == ""
+	approved := o.Algorithm == entity.ObjectAES || strongHMAC
 	return s.checkFIPS(algorithmName(&o.ObjectMaterial), approved, algs.Protect)
 }
 

@@ -16,20 +16,20 @@ func (s *Service) saltWarnings(algorithm algs.Name, public *signature.PublicKey,
 		return nil
 	}
 
-	digestBytes := signature.DigestBytes(o.Hash)
-	saltBytes, found := o.SaltBytes, true
-	if o.AnySalt {
-		saltBytes, found = findSaltLength(public, input, signed, o)
-	}
+	saltBytes, found := findSaltLength(public, input, signed, o)
 	if !found {
 		return []string{"the signature's PSS salt is either empty or longer than the digest, and a longer salt is not FIPS-approved"}
 	}
-	return s.fips.WeaknessWarnings("the signature", strength.PSSSalt(saltBytes, digestBytes))
+	return s.fips.WeaknessWarnings("the signature", strength.PSSSalt(saltBytes, signature.DigestBytes(o.Hash)))
 }
 
-// findSaltLength tries the two usual lengths and then the other approved ones, because crypto/rsa does not report the
-// length that it detects. It cannot verify with an empty salt in particular.
+// findSaltLength returns the length that the options name. If they name none, it tries the two usual lengths and then
+// the other approved ones, because crypto/rsa neither reports the length that it detects nor can require an empty salt.
 func findSaltLength(public *signature.PublicKey, input, signed []byte, o signature.Options) (saltBytes int, found bool) {
+	if !o.AnySalt {
+		return o.SaltBytes, true
+	}
+
 	digestBytes := signature.DigestBytes(o.Hash)
 	longest := len(signed) - digestBytes - 2 // RFC 8017 section 9.1.1
 	candidates := []int{digestBytes, longest}

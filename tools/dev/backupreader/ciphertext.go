@@ -9,14 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/cloudflare/circl/kem/xwing"
 )
 
-const hybridAlgorithm = "X25519MLKEM768+AES-256-GCM"
-
 // messageKeyBytes lists the supported algorithms; see "Format 4" in formats.md.
-var messageKeyBytes = map[string]int{"AES-128-GCM": 16, "AES-192-GCM": 24, "AES-256-GCM": 32, hybridAlgorithm: 32}
+var messageKeyBytes = map[string]int{"AES-128-GCM": 16, "AES-192-GCM": 24, "AES-256-GCM": 32, hybridP256: 32, hybridX25519: 32}
 
 type header struct {
 	Format      int    `json:"v"`
@@ -46,14 +42,17 @@ func decrypt(device *hsm, items, ciphertext, associatedData []byte) ([]byte, err
 	}
 
 	info := slices.Concat(lp("cryptoserve/4"), lp(h.Algorithm), lp(h.Salt))
-	if h.Algorithm == hybridAlgorithm {
+	if kem, isHybrid := kems[h.Algorithm]; isHybrid {
 		var encapsulated []byte
-		encapsulated, body, err = cut(body, xwing.CiphertextSize)
+		encapsulated, body, err = cut(body, kem.ciphertextBytes)
 		if err != nil {
 			return nil, err
 		}
 
-		secret = xwing.Decapsulate(encapsulated, secret)
+		secret, err = kem.decapsulate(encapsulated, secret)
+		if err != nil {
+			return nil, err
+		}
 		info = append(info, lp(encapsulated)...)
 	}
 
@@ -85,7 +84,7 @@ func readHeader(ciphertext []byte) (h header, body []byte, err error) {
 
 	supported := h.Format == 4 && h.SegmentSize == 0 && messageKeyBytes[h.Algorithm] != 0
 	if !supported {
-		return h, nil, errors.New("only format 4 messages with AES-GCM or " + hybridAlgorithm + " are supported")
+		return h, nil, errors.New("only format 4 messages with AES-GCM, " + hybridP256 + " or " + hybridX25519 + " are supported")
 	}
 	return h, body, nil
 }

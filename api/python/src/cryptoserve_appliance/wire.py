@@ -70,6 +70,7 @@ class Context(TypedDict):
     revision: int
     transit: NotRequired[TransitProperties]
     warnings: NotRequired[list[str]]
+    blocked: NotRequired[str]
 
 
 class TransitProperties(TypedDict):
@@ -2241,7 +2242,9 @@ class ContextDetail(TypedDict):
     revision: int
     transit: NotRequired[TransitProperties]
     warnings: NotRequired[list[str]]
+    blocked: NotRequired[str]
     derived: NotRequired[Derived]
+    recommended_algorithm: NotRequired[str]
     versions: list[ContextDetailVersions]
     grants: NotRequired[int]
 
