@@ -17,7 +17,7 @@ import (
 func TestApplyAndExport(t *testing.T) {
 	first, firstDir := startDaemon(t)
 	second, secondDir := startDaemon(t)
-	sample, err := filepath.Abs("../manifest/testdata/full.yaml")
+	sample, err := filepath.Abs("../../api/manifest/testdata/full.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
