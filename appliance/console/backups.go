@@ -191,6 +191,9 @@ func backupTargetField(v *request, current string) (field, error) {
 	b, err := readBackups(v)
 	missing := current != ""
 	for _, t := range b.Targets {
+		if t.Place == "" { // stands for the targets that the node has not opened
+			continue
+		}
 		f.Choices = append(f.Choices, choice{Value: t.Name, Label: t.Name + ": " + t.Place, Selected: t.Name == current})
 		missing = missing && t.Name != current
 	}

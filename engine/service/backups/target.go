@@ -74,8 +74,11 @@ func (s *Service) target(name string) (*BackupTarget, error) {
 		}
 		names = append(names, targets[i].Name)
 	}
-	return nil, fault.BadField("target",
-		"must be one of the targets in the node's configuration: "+strings.Join(names, ", "))
+	detail := "must be one of the targets in the node's configuration: " + strings.Join(names, ", ")
+	if s.targetsPending() {
+		detail += "; this node has not opened those of the cluster settings; see 'cryptoserve cluster settings show'"
+	}
+	return nil, fault.BadField("target", detail)
 }
 
 // Locate finds a backup in the named target, or in any target if the name is empty. It searches this node's targets
