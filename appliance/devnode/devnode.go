@@ -50,7 +50,7 @@ type Options struct {
 	Manifest string
 	// Token is an opaque token that authenticates an application with every permission, for this run only.
 	Token string
-	// Temporary means that Dir is from TemporaryDir.
+	// Temporary means that Dir is from NewTemporaryDir.
 	Temporary bool
 }
 
@@ -70,11 +70,9 @@ func (o Options) Plan() (unattended.Plan, error) {
 	return unattended.Plan{
 		Config: cfg, Load: func() (config.Config, error) { return o.load(cfg) }, Join: o.Join, AdoptToken: o.AdoptToken,
 		Owner: ownerName, Populate: populate, Ready: o.prepare, PeerLog: peerLog, PortOffset: o.portOffset(),
-		Seeds: o.seeds(), Temporary: o.Temporary, CheckDirectory: o.checkDirectory,
+		Seeds: o.Manifest != "" || o.Token != "", Temporary: o.Temporary, CheckDirectory: o.checkDirectory,
 	}, err
 }
-
-func (o Options) seeds() bool { return o.Manifest != "" || o.Token != "" }
 
 // portOffset separates the nodes of tools/cluster.sh. They share a loopback address, so they cannot all bind the port
 // that a cluster setting names.
@@ -162,6 +160,9 @@ func (o Options) initialConfig() (config.Config, error) {
 	if o.Vault {
 		enableVault(&c.Vault)
 	}
+	if o.Temporary && c.HSM.External() {
+		return c, errors.New("the keys in an external HSM would outlast a temporary directory; add --dir DIR")
+	}
 	addHostNames(&c)
 	return c, c.Validate()
 }
@@ -200,8 +201,11 @@ func populate(ctx context.Context, e *engine.Engine, call func() *usecase.Call) 
 
 // prepare writes the credential files, and then seeds the node.
 func (o Options) prepare(ctx context.Context, n *unattended.Node) error {
-	if err := o.writeFiles(ctx, n); err != nil || !o.seeds() {
+	if err := o.writeFiles(ctx, n); err != nil {
 		return err
+	}
+	if err := revokeStoredTokens(ctx, n); err != nil {
+		return fmt.Errorf("chosen token of an earlier start: %w", err)
 	}
 
 	owner, err := ownerClient(n)

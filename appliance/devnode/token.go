@@ -61,7 +61,7 @@ func acceptToken(ctx context.Context, n *unattended.Node, owner *client.Client, 
 	if app == nil {
 		app, err = n.Engine.Applications.CreateApplication(ctx, call(), spec)
 	} else {
-		err = resetTokenApplication(ctx, owner, records, app, &spec)
+		err = resetGrants(ctx, owner, app, &spec)
 	}
 	if err != nil {
 		return err
@@ -98,20 +98,9 @@ func tokenApplicationSpec(records usecase.TenantView) applications.ApplicationSp
 	return spec
 }
 
-// resetTokenApplication revokes the token of an earlier start with its children, and grants what was created since.
-func resetTokenApplication(
-	ctx context.Context, owner *client.Client, records usecase.TenantView, app *entity.Application,
-	spec *applications.ApplicationSpec,
-) error {
-	for _, token := range slices.Collect(records.OpaqueTokensIn(app.ID, entity.Span{})) {
-		if token.Kind != entity.TokenIssued || token.Name != storedTokenName {
-			continue
-		}
-		if err := owner.RevokeOpaqueToken(ctx, app.ID, token.ID); err != nil {
-			return err
-		}
-	}
-
+// resetGrants grants what was created since an earlier start, whatever has changed the application meanwhile.
+func resetGrants(ctx context.Context, owner *client.Client, app *entity.Application, spec *applications.ApplicationSpec) error {
+	prefixes := []wire.PrefixGrant{{Encrypt: true, Decrypt: true, Manage: true, MaxKeys: maxKeys}}
 	secrets, signing := []wire.SecretGrant{}, []wire.SigningGrant{}
 	for _, g := range spec.SecretGrants {
 		secrets = append(secrets, wire.SecretGrant(g))
@@ -121,9 +110,32 @@ func resetTokenApplication(
 	}
 
 	_, err := owner.ChangeApplication(ctx, app.ID, wire.ChangeApplicationRequest{
-		Team: app.Team, Description: app.Description, Grants: []wire.Grant{}, SecretGrants: &secrets, SigningGrants: &signing,
+		Team: app.Team, Description: app.Description, Grants: []wire.Grant{},
+		PrefixGrants: &prefixes, SecretGrants: &secrets, SigningGrants: &signing,
 	})
 	return err
+}
+
+// revokeStoredTokens revokes what stood for the chosen token in earlier starts, and with it the child tokens. Only the
+// node that created the cluster accepts a chosen token.
+func revokeStoredTokens(ctx context.Context, n *unattended.Node) error {
+	tenant := n.View().TenantNamed(n.TenantName) // WriteCredentials has found it
+	records := n.View().Tenant(tenant.ID)
+	app := applicationNamed(records, tokenApplication)
+	if app == nil || n.Joined {
+		return nil
+	}
+
+	for _, token := range slices.Collect(records.OpaqueTokensIn(app.ID, entity.Span{})) {
+		if token.Kind != entity.TokenIssued || token.Name != storedTokenName {
+			continue
+		}
+		call := n.Engine.Admission.ApplianceCall("dev-start", tenant.ID)
+		if err := n.Engine.Authn.RevokeToken(ctx, call, authn.Revocation{Opaque: token.Hash}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // applicationNamed returns nil if the tenant has no application of that name.

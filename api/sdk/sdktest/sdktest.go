@@ -39,7 +39,7 @@ type Config struct {
 
 // Node is a running development node with its own keys, on a free loopback port.
 type Node struct {
-	// App may use every context and secret store.
+	// App may use every context, and the manifest's secret stores.
 	App *sdk.App
 	// URL, CA and Token configure other clients as App is configured. CA is in PEM.
 	URL   string

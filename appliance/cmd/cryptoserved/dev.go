@@ -123,6 +123,9 @@ production.`,
 
 // runInTemporaryDir runs a development node in a directory that lasts as long as the process.
 func runInTemporaryDir(c *cobra.Command, d devnode.Options, log *slog.Logger) error {
+	release := holdSignals() // a terminal and a supervisor may both send one
+	defer release()
+
 	dir, err := devnode.NewTemporaryDir()
 	if err != nil {
 		return fmt.Errorf("cannot create a temporary directory: %w; set TMPDIR, or use --dir", err)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/sdk/sdktest"
 	"cryptoserve/api/server/auth"
+	"cryptoserve/api/wire"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -83,7 +85,6 @@ func TestSeededNode(t *testing.T) {
 		{"sys/mounts/transit/tune", `{"type":"transit"}`, 400},
 		{"transit/encrypt/new", `{"plaintext":"aGk="}`, 200},
 		{"team/data/db", `{"data":{"password":"x"}}`, 200},
-		{"auth/token/create", `{}`, 200},
 	} {
 		if status, text := askWithToken(t, node.Token, "POST", node.URL+"/v1/"+c.path, c.body); status != c.want {
 			t.Errorf("%s with %s: got %d %s, want %d", c.path, c.body, status, text, c.want)
@@ -132,6 +133,14 @@ func TestChosenTokenStaysInItsProcess(t *testing.T) {
 
 	d = dev(t, dir, "--vault", "--token", chosenToken, "--manifest", seedManifest)
 	expect(d, "/v1/team/data/db", `{"data":{"password":"x"}}`, 200)
+	_, created := askWithToken(t, chosenToken, "POST", d.url+"/v1/auth/token/create", `{}`)
+	child := regexp.MustCompile(`cs_token_[\w-]+`).FindString(created)
+	d.stop()
+
+	d = dev(t, dir)
+	if status, _ := askWithToken(t, child, "POST", d.url+encrypt, plaintext); child == "" || status != 401 {
+		t.Errorf("the child token %q after a restart: got status %d, want 401", child, status)
+	}
 	d.stop()
 	requireNoTraceOf(t, dir, chosenToken)
 
@@ -147,6 +156,26 @@ func TestChosenTokenStaysInItsProcess(t *testing.T) {
 	requireStartFailsWith(t, 2, append(seeded[:6:6], "root"), "cs_token_", "42 letters")
 	edit(t, filepath.Join(dir, "node.json"), `"development": true`, `"development": false`)
 	requireStartFails(t, append(seeded[:6:6], chosenToken), "use a new directory")
+}
+
+func TestDevNodeJoinsInTheClustersFIPSMode(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "node-1")
+	args := memberArgs(t, dir)
+	first := start(t, dir, args...)
+	token := first.file("owner.token")
+	changeSettings(first.retrying(token), map[string]any{"fips.mode": "enabled"})
+	first.stop()
+	first = start(t, dir, args...)
+
+	second := joinNode(t, first.retrying(token), "node-2")
+
+	if got := requestOK[wire.FIPSStatus](second.retrying(token), http.MethodGet, "/api/v1/fips", nil); got.Mode != "enabled" {
+		t.Errorf("the new node is ready in mode %s, want enabled", got.Mode)
+	}
+	second.stop()
+	first.stop()
 }
 
 // requireNoTraceOf checks that no file in dir holds an opaque token or its hash.

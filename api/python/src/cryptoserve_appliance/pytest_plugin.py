@@ -1,5 +1,7 @@
 """Fixtures that pytest loads by itself once this package is installed."""
 
+from __future__ import annotations  # pytest 6 lacks some of the types
+
 from typing import Iterator
 
 import pytest
@@ -25,7 +27,7 @@ def cryptoserve_node(pytestconfig: pytest.Config) -> Iterator[Node]:
 
 @pytest.fixture
 def cryptoserve(cryptoserve_node: Node, monkeypatch: pytest.MonkeyPatch) -> Iterator[CryptoServe]:
-    """A client that may use everything. Clients that the test or its subprocesses create use the same node."""
+    """A client that may use every context. Clients that the test or its subprocesses create use the same node."""
     monkeypatch.delenv("CRYPTOSERVE_TOKEN", raising=False)
     for name, value in cryptoserve_node.environ.items():
         monkeypatch.setenv(name, value)

@@ -28,7 +28,7 @@ class Node:
     url: str
     #: The CA certificate, in PEM.
     ca: str
-    #: The token of an application that may use every context and secret store.
+    #: The token of an application that may use every context, and the manifest's secret stores.
     token: str
     #: The directory with ca.pem, owner.token and the other files of ``cryptoserved dev``, until the node stops.
     dir: Path
