@@ -257,7 +257,7 @@ func (n *node) newAPIServer() (*server.Server, error) {
 		cfg.LogFiles = n.signer.File
 	}
 	if n.dev {
-		cfg.Development = &server.DevelopmentConfig{CA: n.pki.OwnCAsPEM}
+		cfg.DevelopmentCA = n.pki.OwnCAsPEM
 	}
 	cfg.Pages = func(api http.Handler) (http.Handler, error) {
 		site := console.Site{

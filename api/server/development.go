@@ -6,13 +6,6 @@ import (
 	"cryptoserve/api/server/internal/problem"
 )
 
-// DevelopmentConfig enables what only a development node offers: its CA at developmentCAPath, and requests to enable a
-// Vault mount that exists.
-type DevelopmentConfig struct {
-	// CA returns the certificates that clients must trust, in PEM.
-	CA func() []byte
-}
-
 // developmentCAPath needs no authentication. A production node does not serve it, because a CA that was fetched over an
 // unverified connection proves nothing.
 const developmentCAPath = "/ca.pem"
@@ -26,5 +19,5 @@ func (s *Server) serveDevelopmentCA(w http.ResponseWriter) {
 	}
 
 	w.Header()["Content-Type"] = textPlain
-	_, _ = w.Write(s.config.Development.CA()) // the client has gone
+	_, _ = w.Write(s.config.DevelopmentCA()) // the client has gone
 }

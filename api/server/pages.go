@@ -24,7 +24,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, q *http.Request) {
 		s.serveLogFile(w, q)
 		return
 	}
-	if s.config.Development != nil && q.URL.Path == developmentCAPath {
+	if s.config.DevelopmentCA != nil && q.URL.Path == developmentCAPath {
 		s.serveDevelopmentCA(w)
 		return
 	}

@@ -170,8 +170,9 @@ type Config struct {
 	// LogFiles reads the signed audit log files that are served without authentication under LogFilesPath. If nil, they
 	// are not served.
 	LogFiles func(ctx context.Context, node, path string) ([]byte, error)
-	// Development is nil, except on a development node.
-	Development *DevelopmentConfig
+	// DevelopmentCA returns the certificates that clients must trust, in PEM. Only a development node sets it. Such a node
+	// serves them without authentication, and accepts requests to enable a Vault mount that exists.
+	DevelopmentCA func() []byte
 	// Vault enables the Vault-compatible API under /v1/. It may be nil.
 	Vault *VaultConfig
 	// KMIPAddress returns the host and port of this node's KMIP listener, or "" if it is disabled. It may be nil.

@@ -37,7 +37,7 @@ func (s *Server) newVaultAPI(settings *VaultConfig, previous *vaultAPI) *vaultAP
 	c := &s.config
 	a := &vaultAPI{Adapter: vault.New(vault.Config{
 		Engine: c.Engine, Auth: c.Auth, TransitMounts: settings.TransitMounts, Status: s.vaultStatus, Now: c.Now,
-		KeyTimeout: c.Limits.KeyTimeout, Development: c.Development != nil,
+		KeyTimeout: c.Limits.KeyTimeout, Development: c.DevelopmentCA != nil,
 	})}
 	for i, v := range a.Routes() {
 		a.routes = append(a.routes, newVaultRoute(c.Limits, a, v))

@@ -1,6 +1,6 @@
 // Package sdktest runs a development node for an application's tests, as package httptest runs an HTTP server.
 //
-//	node := sdktest.New(t, sdktest.Config{Manifest: "testdata/tenant.yaml"})
+//	node := sdktest.New(t, sdktest.Config{Manifest: "tenant.yaml"})
 //	ciphertext, err := node.App.EncryptText(t.Context(), "orders", "hello")
 //
 // It needs the cryptoserved binary and SoftHSM2, which the server's package installs.
@@ -67,7 +67,7 @@ func New(t testing.TB, cfg Config) *Node {
 	return node
 }
 
-// Start starts a node, for example in TestMain, and waits until it is ready. ctx applies only to this call. The node
+// Start starts a node that several tests can share, and waits until it is ready. ctx applies only to this call. The node
 // runs until Close is called or this process ends.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	secret := make([]byte, 32)

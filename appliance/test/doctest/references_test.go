@@ -21,6 +21,7 @@ var foreignPrefixes = []string{
 	"cluster/1",            // the tutorial's data directory
 	"crypto/internal/",     // the Go standard library
 	"softhsm/SoftHSMv2",    // a GitHub project
+	"TestShopEncrypts",     // the example in develop/ci.md
 	"testdata/rsaBITS.pem", // BITS is a placeholder
 }
 

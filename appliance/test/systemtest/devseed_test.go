@@ -171,7 +171,7 @@ func TestDevNodeJoinsInTheClustersFIPSMode(t *testing.T) {
 
 	second := joinNode(t, first.retrying(token), "node-2")
 
-	if got := requestOK[wire.FIPSStatus](second.retrying(token), http.MethodGet, "/api/v1/fips", nil); got.Mode != "enabled" {
+	if got := requestOK[wire.FIPSResponse](second.retrying(token), http.MethodGet, "/api/v1/system/fips", nil); got.Mode != "enabled" {
 		t.Errorf("the new node is ready in mode %s, want enabled", got.Mode)
 	}
 	second.stop()
@@ -226,7 +226,7 @@ cd "$0"
 go mod init shop
 go mod edit -require cryptoserve@v0.0.0 -replace cryptoserve=./sdk
 PATH=$1:$PATH go test -trimpath -vet=off -v .`, project, filepath.Dir(binary))
-	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: TestEncrypt")) {
+	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: TestShopEncrypts")) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
