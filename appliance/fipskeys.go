@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"context"
+	"fmt"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/strength"
@@ -30,7 +31,7 @@ func (n *node) keyChecks() (list []connectionCheck) {
 			if err != nil {
 				return nil, err
 			}
-			return weakIssuerKeys(document), nil
+			return weakIssuerKeys(document)
 		}})
 	}
 
@@ -58,14 +59,18 @@ func weakProviderKeys(weak []jwks.WeakKey) (issues []inventory.Issue) {
 }
 
 // weakIssuerKeys ignores the keys that workload authentication skips in every mode.
-func weakIssuerKeys(document []byte) (issues []inventory.Issue) {
-	keys, _, _ := jwks.Parse(document) // an invalid set has no keys
+func weakIssuerKeys(document []byte) (issues []inventory.Issue, err error) {
+	keys, _, err := jwks.Parse(document)
+	if err != nil {
+		return nil, fmt.Errorf("its JWK Set: %w", err)
+	}
+
 	for _, key := range keys {
 		if weakness := strength.EncodedKey(key.PublicKey); weakness != "" {
 			issues = append(issues, weakKeyIssue("workload tokens", jwks.DescribeWeakKey(key.ID, weakness)))
 		}
 	}
-	return issues
+	return issues, nil
 }
 
 func weakKeyIssue(what, key string) inventory.Issue {

@@ -48,3 +48,9 @@ func TestFIPSCheckFindsWeakKeysOfServers(t *testing.T) {
 	n.cfg.Audit.Sinks = []config.SinkConfig{{Name: "web", Kind: "https", URL: provider.URL, HMACKey: "short"}}
 	expect("audit sink web", "identity provider corp", "workload issuer "+provider.URL)
 }
+
+func TestUnreadableIssuerKeysAreNotReportedAsStrong(t *testing.T) {
+	if issues, err := weakIssuerKeys([]byte("<html>maintenance</html>")); err == nil {
+		t.Errorf("got %v, want an error", issues)
+	}
+}

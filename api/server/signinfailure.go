@@ -54,7 +54,7 @@ func signInFailure(err error, status int) string {
 	case signin.CauseGroups:
 		return "groups"
 	case signin.CauseClient, signin.CauseIssuer, signin.CauseSignature, signin.CauseAudience, signin.CauseNonce,
-		signin.CauseClaims, signin.CauseProfile, signin.CauseUserInfo:
+		signin.CauseClaims, signin.CauseProfile, signin.CauseUserInfo, signin.CauseWeakKey:
 		return "unverified"
 	default:
 		return "denied"

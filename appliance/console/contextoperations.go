@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/classify"
 )
 
@@ -267,8 +268,14 @@ var explainContextOperation = &operation{
 			query := url.Values{"sensitivity": {layers.DataIdentity.Sensitivity}, "kinds": f.Values["kinds"], "years": {f.text("years")}}
 			create = []link{{Text: "Create a context with this recommendation", URL: operationPath + "create-context/?" + query.Encode()}}
 		}
+		facts := []fact{{"Algorithm for a new context", text(r.Algorithm)}}
+		if approved := string(algs.Preferred.Choose(algs.Name(r.Algorithm))); approved != r.Algorithm {
+			facts = append(facts, fact{"FIPS-approved alternative", text(approved)})
+		}
+		facts = append(facts, fact{"Key rotation", text(formatRotation(int(r.Derived.RotationDays), 0))})
+
 		return outcome{sections: []section{
-			{Facts: []fact{{"Algorithm for a new context", text(r.Algorithm)}, {"Key rotation", text(formatRotation(int(r.Derived.RotationDays), 0))}}, Text: []string{r.Derived.Detail.Summary}},
+			{Facts: facts, Text: []string{r.Derived.Detail.Summary}},
 			{Title: "Rationale", Table: factorsTable(&r.Derived), Buttons: create},
 		}}, nil
 	},

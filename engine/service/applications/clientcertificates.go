@@ -94,15 +94,23 @@ func ProofOf(request *x509.CertificateRequest) KeyProof {
 
 // checkKeyStrength rejects a public key with which no caller could authenticate in this node's FIPS mode.
 func (s *Service) checkKeyStrength(field string, public crypto.PublicKey) error {
+	if weakness := s.rejectedWeakness(public); weakness != "" {
+		return weakKeyError(field, weakness)
+	}
+	return nil
+}
+
+// rejectedWeakness returns "" if this node's FIPS mode accepts the key.
+func (s *Service) rejectedWeakness(public crypto.PublicKey) string {
 	mode := s.fips
 	if fips140.Enforced() { // Go verifies no signature of such a key
 		mode = algs.Enabled
 	}
+	return strength.RejectedKey(mode, public)
+}
 
-	if weakness := strength.RejectedKey(mode, public); weakness != "" {
-		return fault.BadField(field, "has "+weakness+", which FIPS mode forbids; use "+strength.GoodKey)
-	}
-	return nil
+func weakKeyError(field, weakness string) error {
+	return fault.BadField(field, "has "+weakness+", which FIPS mode forbids; use "+strength.GoodKey)
 }
 
 // checkClientKey is ClientKeyProblem and checkKeyStrength with the additional rules of crypto/tls, for KMIP clients.

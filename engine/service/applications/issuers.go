@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/jwks"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -37,8 +38,8 @@ func (k *KeySource) check(issuer string) error {
 func (s *Service) checkIssuerKeys(keys []entity.IssuerKey) error {
 	for _, key := range keys {
 		public, _ := x509.ParsePKIXPublicKey(key.PublicKey) // validated by jwks.Parse
-		if err := s.checkKeyStrength("jwks", public); err != nil {
-			return err
+		if weakness := s.rejectedWeakness(public); weakness != "" {
+			return weakKeyError("jwks", jwks.DescribeWeakKey(key.ID, weakness))
 		}
 	}
 	return nil

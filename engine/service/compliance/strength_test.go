@@ -74,7 +74,7 @@ func TestFIPSModeRegistersNoWeakKey(t *testing.T) {
 	spec := applications.IssuerSpec{Name: "ci", Issuer: "https://ci.example", Audience: "test", Keys: keys}
 
 	_, err = strict.CreateIssuer(t.Context(), w.Owner(), spec)
-	testbed.WantError(t, err, fault.Malformed, "FIPS mode forbids")
+	testbed.WantError(t, err, fault.Malformed, `(kid "old"), which FIPS mode forbids`)
 
 	_, err = w.Engine.Applications.CreateIssuer(t.Context(), w.Owner(), spec)
 	w.Check(err)
