@@ -17,7 +17,8 @@ func FilesIn(dir string) (names, skipped []string, err error) {
 	}
 
 	for _, entry := range entries {
-		name, hidden := filepath.Join(dir, entry.Name()), strings.HasPrefix(entry.Name(), ".")
+		name := filepath.Join(dir, entry.Name())
+		hidden := strings.HasPrefix(entry.Name(), ".")
 		isDocument := slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name)))
 		switch {
 		case isDocument && !hidden && !IsDirectory(name):

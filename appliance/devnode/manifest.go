@@ -47,7 +47,8 @@ func readManifest(ctx context.Context, given string, log *slog.Logger) ([]manife
 		return []manifest.Source{{Data: []byte(given)}}, nil
 	}
 
-	names, isDirectory := []string{given}, manifest.IsDirectory(given)
+	names := []string{given}
+	isDirectory := manifest.IsDirectory(given)
 	if isDirectory {
 		found, skipped, err := manifest.FilesIn(given)
 		if err != nil {

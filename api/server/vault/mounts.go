@@ -197,13 +197,15 @@ func (a *Adapter) readMount(r *Request) error {
 
 // enableMount succeeds if the requested mount exists, and changes nothing.
 func (a *Adapter) enableMount(r *Request) error {
-	kind, options := r.Body.Text("type"), r.Body.Object("options")
+	kind := r.Body.Text("type")
+	options := r.Body.Object("options")
 	version := options.Text("version")
 	if err := cmp.Or(r.Body.Err(), options.Err()); err != nil {
 		return err
 	}
 	if base, suffix, found := strings.Cut(kind, "-v"); found && base == mountKV {
-		kind, version = mountKV, suffix
+		kind = mountKV
+		version = suffix
 	}
 
 	m, err := a.lookUpMount(r)

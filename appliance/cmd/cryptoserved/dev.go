@@ -131,7 +131,8 @@ func runInTemporaryDir(c *cobra.Command, d devnode.Options, log *slog.Logger) er
 		return fmt.Errorf("cannot create a temporary directory: %w; set TMPDIR, or use --dir", err)
 	}
 
-	d.Dir, d.Temporary = string(dir), true
+	d.Dir = string(dir)
+	d.Temporary = true
 	err = runDev(c, d, log)
 
 	if c.Context().Err() == nil && reexecutes(err) {
