@@ -162,12 +162,13 @@ func TestDevNodeJoinsInTheClustersFIPSMode(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "node-1")
-	args := memberArgs(t, dir)
-	first := start(t, dir, args...)
+	config := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(config, []byte("version: 1\nfips: {mode: enabled}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	first := start(t, dir, append(memberArgs(t, dir), "--config", config)...)
 	token := first.file("owner.token")
 	changeSettings(first.retrying(token), map[string]any{"fips.mode": "enabled"})
-	first.stop()
-	first = start(t, dir, args...)
 
 	second := joinNode(t, first.retrying(token), "node-2")
 
