@@ -234,6 +234,7 @@ PATH=$1:$PATH go test -trimpath -vet=off -v .`, project, filepath.Dir(binary))
 
 // BenchmarkSeededStart reports the CPU time of a node and its HSM helper, from start to exit.
 func BenchmarkSeededStart(b *testing.B) {
+	b.Setenv("LD_PRELOAD", "") // generate the RSA keys
 	var used time.Duration
 	for b.Loop() {
 		d := start(b, "", "dev", "--listen", "127.0.0.1:0", "--vault", "--token", chosenToken, "--manifest", seedManifest)
