@@ -68,8 +68,12 @@ func (c *ClusterSettingsChange) Notes() (notes []string) {
 			notes = append(notes, "node "+n.Name+" did not validate the change; check its status when it is back")
 		}
 		if len(n.Overridden) > 0 {
-			notes = append(notes, "node "+n.Name+" keeps its own "+strings.Join(n.Overridden, ", ")+
-				"; to use the cluster's, remove this from its configuration file and reload it")
+			note := "node " + n.Name + " keeps its own " + strings.Join(n.Overridden, ", ") +
+				"; to use the cluster's, remove this from its configuration file and reload it"
+			if slices.Contains(n.Overridden, "fips.mode") {
+				note += ", and start it without the variable FIPS_MODE"
+			}
+			notes = append(notes, note)
 		}
 		if len(n.Restart) > 0 {
 			notes = append(notes, "node "+n.Name+" needs a restart for "+strings.Join(n.Restart, ", ")+

@@ -31,10 +31,10 @@ func (o Options) CheckToken() error {
 	case o.Token == "":
 		return nil
 	case o.Join != "":
-		return errors.New("a chosen token cannot be combined with --join, because it would give access to that cluster")
+		return errors.New("a chosen token would give access to the cluster of --join; omit --token and CRYPTOSERVE_DEV_TOKEN")
 	case !wellFormed || !strings.HasPrefix(o.Token, auth.OpaquePrefix):
-		return errors.New("the chosen token must be " + auth.OpaquePrefix + " followed by 32 bytes in unpadded base64url; " +
-			"use any 42 letters or digits, and then a 0")
+		return errors.New("the token in --token or CRYPTOSERVE_DEV_TOKEN must be " + auth.OpaquePrefix + " followed by " +
+			"32 bytes in unpadded base64url; use any 42 letters or digits, and then a 0")
 	default:
 		return nil
 	}
@@ -46,7 +46,7 @@ func (o Options) checkDirectory(id *datadir.Identity) error {
 		return nil
 	}
 	return fmt.Errorf("a chosen token requires a cluster that 'cryptoserved dev' created, and %s is not marked as one; "+
-		"use a new directory, or omit the token", o.Dir)
+		"use a new directory, or omit --token and CRYPTOSERVE_DEV_TOKEN", o.Dir)
 }
 
 // acceptToken makes this process accept the chosen token, in place of a stored token whose secret is discarded.

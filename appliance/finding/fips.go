@@ -22,7 +22,7 @@ func CheckFIPS(blocked map[string]int) []Finding {
 	return []Finding{{
 		"fips-blocked", "This node's FIPS mode blocks logins or keys that are in service (" + strings.Join(counts, ", ") + ").",
 		"Run 'cryptoserve fips check' for the names and fixes. To restore service first, set fips.mode to preferred " +
-			"and restart the node; see runbooks/enable-fips.md.",
+			"and restart the node. Its configuration file or FIPS_MODE overrides the cluster's mode; see runbooks/enable-fips.md.",
 	}}
 }
 

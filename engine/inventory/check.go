@@ -185,7 +185,7 @@ func (c *Checker) restoreAccess(row algs.Row) string {
 
 	var steps []string
 	if c.Current.Mode == algs.Enabled {
-		steps = append(steps, "set fips.mode to preferred")
+		steps = append(steps, "set fips.mode to preferred (a node's configuration file or FIPS_MODE overrides the cluster's)")
 	}
 	if c.Current.ValidatedOnly {
 		steps = append(steps, "unset fips.validated_only")

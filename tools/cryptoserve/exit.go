@@ -103,7 +103,7 @@ var problemHints = map[string]string{
 	"unauthenticated": "as a user, run 'cryptoserve login'; as an application, check with 'cryptoserve app show APPLICATION' " +
 		"that it is enabled and still has the client key, or replace the token file",
 	"decrypt-failed": "use the same --context and --aad as for encryption, and check that the ciphertext " +
-		"is complete; an administrator can check for a suspended or destroyed key version with " +
+		"is complete; an administrator can check for a blocked, suspended or destroyed key version with " +
 		"'cryptoserve key versions --context NAME'",
 	"context-mismatch":     "set --context to the context that was used for encryption",
 	"not-found":            "check the spelling of the names",
