@@ -54,7 +54,7 @@ func (c *Config) loadModule(lost func(error)) (m p11.Module, process *subprocess
 }
 
 func moduleLoadError(op string, err error) error {
-	return fault.Wrap(fault.HSMUnavailable, op, "failed to load the PKCS#11 module; check its path", err)
+	return fault.Wrap(fault.HSMUnavailable, op, "failed to load the PKCS#11 module", err)
 }
 
 func initialize(m p11.Module, op string) error {

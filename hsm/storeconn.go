@@ -163,6 +163,7 @@ func storeLost(err error) bool {
 func describeStoreFailure(err error) string {
 	_, row, hasCode := lookUpCKR(err)
 	lost, isLost := errors.AsType[*subprocess.LostError](err)
+	_, notLoaded := errors.AsType[*subprocess.LoadError](err)
 	f, isFault := errors.AsType[*fault.Error](err)
 	switch {
 	case errors.Is(err, ErrStoreStarting), errors.Is(err, ErrClosed):
@@ -173,6 +174,8 @@ func describeStoreFailure(err error) string {
 		return f.Detail
 	case isLost:
 		return fmt.Sprintf("%v; the node restarts the helper process automatically", lost)
+	case notLoaded:
+		return "failed to load the PKCS#11 module; the node's log has the cause"
 	case hasCode:
 		return "the HSM returned " + row.name
 	case isFault && f.Detail != "":

@@ -2,7 +2,6 @@ package p11
 
 import (
 	"bytes"
-	"fmt"
 	"path/filepath"
 	"sync"
 	"unsafe"
@@ -39,7 +38,7 @@ var loaded = struct {
 func Load(path, parameters string) (*Library, error) {
 	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {
-		return nil, fmt.Errorf("open PKCS#11 module %s: %w", path, err)
+		return nil, openError(path, err)
 	}
 	loaded.Lock()
 	defer loaded.Unlock()
@@ -47,9 +46,9 @@ func Load(path, parameters string) (*Library, error) {
 	if l := loaded.byPath[key]; l != nil {
 		return l, nil
 	}
-	ctx := pkcs11.New(resolved)
-	if ctx == nil {
-		return nil, fmt.Errorf("cannot open PKCS#11 module %s: not a PKCS#11 library for this platform", path)
+	ctx, err := open(resolved)
+	if err != nil {
+		return nil, openError(path, err)
 	}
 	l := &Library{calls: &calls{ctx}, path: resolved, functions: functionList(ctx)}
 	l.functions32 = sync.OnceValue(l.findFunctions32)

@@ -107,21 +107,40 @@ func (c *Client) Initialize() error {
 	if c.process.Load() != nil {
 		return pkcs11.Error(pkcs11.CKR_CRYPTOKI_ALREADY_INITIALIZED)
 	}
-	p, err := start(&c.config)
+
+	p, err := c.load()
 	if err != nil {
-		return &LoadError{err}
-	}
-	load := &request{call: callLoad, data: []byte(c.config.Module), label: []byte(c.config.Parameters)}
-	if _, err := p.call(load, c.limit(callLoad)); err != nil {
-		p.stop()
-		return &LoadError{err}
-	}
-	if _, err := p.call(&request{call: callInitialize}, c.limit(callInitialize)); err != nil {
-		p.stop()
 		return err
+	}
+
+	if _, err := p.call(&request{call: callInitialize}, c.limit(callInitialize)); err != nil {
+		return p.abandon(err)
 	}
 	c.process.Store(p)
 	return nil
+}
+
+// CheckLoad starts a process, has it load the library and stops it.
+func (c *Client) CheckLoad() error {
+	p, err := c.load()
+	if err == nil {
+		p.stop()
+	}
+	return err
+}
+
+// load starts a process that has loaded the library. Its error is a *LoadError.
+func (c *Client) load() (*process, error) {
+	p, err := start(&c.config)
+	if err != nil {
+		return nil, &LoadError{err}
+	}
+
+	load := &request{call: callLoad, data: []byte(c.config.Module), label: []byte(c.config.Parameters)}
+	if _, err := p.call(load, c.limit(callLoad)); err != nil {
+		return nil, p.abandon(&LoadError{err})
+	}
+	return p, nil
 }
 
 // Finalize calls C_Finalize and stops the process. It succeeds if the process has already exited.

@@ -23,8 +23,12 @@ const (
 	lineBurst      = 50
 )
 
-// logLines logs the module's output line by line until the process exits.
-func logLines(from io.ReadCloser, c *Config) {
+// lookupFailure starts the message with which glibc's loader ends a process that calls an undefined function. Functions
+// are resolved at their first call, so dlopen does not report them.
+const lookupFailure = "symbol lookup error: "
+
+// logLines logs the module's output line by line until the process exits. It returns the loader's message, if any.
+func logLines(from io.ReadCloser, c *Config) (loaderFailure string) {
 	defer func() { _ = from.Close() }()             // read-only pipe
 	in := bufio.NewReaderSize(from, maxLine+maxPIN) // includes all of a PIN that starts in the logged part
 	allowed := rate.NewLimiter(linesPerSecond, lineBurst)
@@ -38,6 +42,10 @@ func logLines(from io.ReadCloser, c *Config) {
 		hidden := slices.ContainsFunc(c.Redact, func(s sensitive.Bytes) bool { return s.Len() > 0 && bytes.Contains(line, s.Reveal()) })
 		cut = len(line) > maxLine
 		line = bytes.TrimSpace(line[:min(len(line), maxLine)])
+		if _, message, found := bytes.Cut(line, []byte(lookupFailure)); found && !hidden {
+			loaderFailure = string(message)
+		}
+
 		switch {
 		case len(line) == 0:
 		case !allowed.AllowN(time.Now(), 1):
@@ -49,7 +57,7 @@ func logLines(from io.ReadCloser, c *Config) {
 			skipped = 0
 		}
 		if err != nil {
-			return
+			return loaderFailure
 		}
 	}
 }

@@ -32,6 +32,8 @@ type process struct {
 	logDone  chan struct{}            // closed when logging stops
 	callers  sync.Pool                // of *pendingCall
 
+	loaderFailure string // the result of logLines; valid once logDone is closed
+
 	in *bufio.Reader // used only by the caller that is reading replies
 
 	mu           sync.Mutex
@@ -119,7 +121,7 @@ func (p *process) log(output io.ReadCloser, c *Config) {
 	p.output, p.logDone = output, make(chan struct{})
 	go func() {
 		defer close(p.logDone)
-		logLines(output, c)
+		p.loaderFailure = logLines(output, c)
 	}()
 }
 
@@ -365,4 +367,16 @@ func (p *process) stop() {
 			<-p.logDone
 		}
 	}
+}
+
+// abandon stops a process that has failed to start up with err. It returns err, or a *LoadError with the real cause if
+// the dynamic loader has ended the process.
+func (p *process) abandon(err error) error {
+	p.stop()
+
+	_, lost := errors.AsType[*LostError](err)
+	if lost && p.loaderFailure != "" {
+		return &LoadError{fmt.Errorf("%s; install the library versions that the vendor requires", p.loaderFailure)}
+	}
+	return err
 }
