@@ -39,7 +39,7 @@ func TestClientRecipes(t *testing.T) {
 	noError(t, handshake(tls.VersionTLS12))
 	noError(t, handshake(tls.VersionTLS13))
 
-	h.shell("jar cf app.jar www.csr\n" + h.block("jarsigner") + `
+	h.shell("jar cf app.jar www.csr\n" + h.block("slotListIndex") + h.block("jarsigner") + `
 keytool -importcert -noprompt -file issuer.pem -keystore trust.p12 -storepass changeit
 jarsigner -J-Duser.language=en -verify -strict -keystore trust.p12 -storepass changeit signed.jar |
 	grep 'jar verified'`)

@@ -119,6 +119,20 @@ func TestEveryMechanismSigns(t *testing.T) {
 	}
 }
 
+func TestHashFunctionsOfPSSAreKnownButNotOffered(t *testing.T) {
+	k := newSite(t, releaseLibrary, "").open()
+	listed := must(k.GetMechanismList(k.slot))
+
+	for _, hash := range []uint{pkcs11.CKM_SHA256, pkcs11.CKM_SHA384, pkcs11.CKM_SHA512} {
+		if info, err := k.GetMechanismInfo(k.slot, mech(hash, nil)); err != nil || info.Flags != 0 {
+			t.Errorf("mechanism %#x: got %+v (%v), want no flags", hash, info, err)
+		}
+		if slices.ContainsFunc(listed, func(m *pkcs11.Mechanism) bool { return m.Mechanism == hash }) {
+			t.Errorf("mechanism %#x is listed, so applications would call C_Digest", hash)
+		}
+	}
+}
+
 func TestTemplatesAreUsedOrRejected(t *testing.T) {
 	s := newSite(t, releaseLibrary, "")
 	k, c := s.login(), certificate("test")

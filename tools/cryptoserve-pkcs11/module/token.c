@@ -111,6 +111,14 @@ CK_RV C_GetMechanismInfo(CK_SLOT_ID slot, CK_MECHANISM_TYPE type, CK_MECHANISM_I
 	TRY(slot_check(slot));
 	if (!info)
 		return CKR_ARGUMENTS_BAD;
+
+	// Java signs with PSS only if this call succeeds for the hash function. The token offers no digests, so it neither
+	// lists these mechanisms nor gives them a flag.
+	if (type == CKM_SHA256 || type == CKM_SHA384 || type == CKM_SHA512) {
+		*info = (CK_MECHANISM_INFO){0};
+		return CKR_OK;
+	}
+
 	const struct mechanism *mechanism = mechanism_get(type, CKF_SIGN | CKF_GENERATE_KEY_PAIR);
 	if (!mechanism)
 		return CKR_MECHANISM_INVALID;
