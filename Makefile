@@ -71,7 +71,7 @@ CROSSCC = $(if $(filter aarch64,$(shell uname -m)), \
 	x86_64-linux-gnu-gcc:gcc-x86-64-linux-gnu /usr/x86_64-linux-gnu/include/stdio.h:libc6-dev-amd64-cross, \
 	aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross)
 
-dist: package-tools ## Build the packages for amd64 and arm64, the CLI archives and the SDKs, with signed checksums
+dist: package-tools ## Build the packages for amd64 and arm64, the CLI archives and the SDKs, with signed checksums; needs micromamba
 	@tools/package/deps.sh $(CROSSCC) jq zip /usr/lib/python3/dist-packages/{pip:python3-pip,setuptools:python3-setuptools,wheel:python3-wheel}
 	@$(GOVARS) tools/package/build.sh '$(VERSION)' '$(PACKAGES)' all
 	@tools/package/checksums.sh '$(PACKAGES)'
@@ -300,7 +300,7 @@ test-clients-java: deps ## Run the manual's Java and Node.js programs; installs 
 
 PKCS11TEST := $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags clients ./tools/cryptoserve-pkcs11
 
-test-clients-pkcs11: deps opensc build ## Test the PKCS#11 module with the programs in its manual page, which it installs or unpacks; needs root
+test-clients-pkcs11: deps opensc build ## Test the PKCS#11 module with the programs in its manual page, which it installs or unpacks; needs root and micromamba
 	@tools/package/deps.sh mmdebstrap nginx openssl osslsigncode jarsigner:default-jdk-headless ssh-keygen:openssh-client \
 		"/usr/lib/$$(gcc -print-multiarch)/engines-3/pkcs11.so:libengine-pkcs11-openssl"
 	$(INMEMORY) $(PKCS11TEST) -run '^TestClient'

@@ -56,13 +56,13 @@ func TestLibraryImports(t *testing.T) {
 	const (
 		allocator = "calloc free malloc realloc "
 		// These free what they allocate, if realpath and getcwd get a buffer. testdata/allocator.c reaches them.
-		selfContained = `cxa_finalize getcwd gmtime_r posix_spawn realpath register_atfork snprintf strftime tdestroy
-			tls_get_addr tsearch vsnprintf `
+		selfContained = `cxa_finalize getcwd gmtime_r posix_spawn realpath register_atfork snprintf strerror strftime
+			tdestroy tls_get_addr tsearch vsnprintf `
 		allocationFree = `access clock_gettime close dladdr errno_location explicit_bzero fcntl fstat getentropy getpid
 			getrandom kill memchr memcmp memcpy memmove memset open poll progname program_invocation_short_name
 			pthread_mutex_lock pthread_mutex_trylock pthread_mutex_unlock pthread_setcancelstate pthread_sigmask recv
 			secure_getenv send sendmsg shutdown sigaddset sigemptyset sigfillset sigismember sigpending sigtimedwait
-			socketpair stack_chk_fail stack_chk_guard stpcpy strcpy strerrordesc_np strlen strrchr tfind time waitpid write`
+			socketpair stack_chk_fail stack_chk_guard stpcpy strcpy strlen strrchr tfind time waitpid write`
 	)
 	reviewed := strings.Fields(allocator + selfContained + allocationFree)
 

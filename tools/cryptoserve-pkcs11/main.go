@@ -47,6 +47,8 @@ func launch() error {
 		runtime.LockOSThread()
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0, 0, 0) // only an optimization
 	}
+
+	withholdDescriptors("/proc/self/fd")
 	files := []*os.File{os.Stdin, os.Stdout, os.Stderr, os.NewFile(controlFD, "control")}
 	// #nosec G702 -- the library passes this program's absolute path
 	_, err := os.StartProcess(os.Args[0], []string{os.Args[0], "serve"}, &os.ProcAttr{Dir: "/", Files: files})

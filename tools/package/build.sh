@@ -2,7 +2,7 @@
 # Builds the packages and their apt and dnf repositories: tools/package/build.sh VERSION OUT [all]
 #
 # `make deb` builds them for this host's architecture. With "all", `make dist` adds the other architecture, the CLI
-# archives and the SDKs.
+# archives and the SDKs, and links the PKCS#11 module against glibc 2.28.
 #
 # The build is reproducible: it does not depend on the directory, the time or the umask.
 # A successful build adds its packages to OUT and replaces the repository indexes. Nothing else in OUT changes.
@@ -60,6 +60,7 @@ for tool in goreleaser/nfpm/v2/cmd/nfpm CycloneDX/cyclonedx-gomod/cmd/cyclonedx-
 	"$GO" run -modfile=tools/package/go.mod -exec "cp -t '$work/tools'" "github.com/$tool"
 done
 
+export SCOPE=$scope
 native=$("$GO" env GOHOSTARCH)
 tools/package/packages.sh "$native" "$repository"
 if [ "$scope" = all ]; then

@@ -39,8 +39,10 @@ document() {
 	tools/package/changelog.sh "$1" "$VERSION" | gzip -9n >"$doc/changelog.Debian.gz"
 }
 
-# Prints the oldest version of glibc that can load a file.
-glibc() { readelf --version-info "$1" | grep -o 'GLIBC_[0-9.]*' | sort -Vu | sed -n '$s/GLIBC_//p'; }
+# Prints the oldest supported version of glibc that can load a file.
+glibc() {
+	{ echo GLIBC_2.28 && readelf --version-info "$1"; } | grep -o 'GLIBC_[0-9.]*' | sort -Vu | sed -n '$s/GLIBC_//p'
+}
 
 package() { # NAME STAGE
 	local status=0
@@ -87,7 +89,11 @@ document cryptoserve-kms "$kms" ./tools/cryptoserve-kms
 # The PKCS#11 module, for application hosts. The library is compiled with the headers of miekg/pkcs11.
 build_client ./tools/cryptoserve-pkcs11 "$pkcs11/usr/libexec/cryptoserve"
 library=$pkcs11/libcryptoserve-pkcs11.so # its directory depends on the package format
-tools/cryptoserve-pkcs11/module/build.sh "$library" -s
+sysroot=
+if [ "$SCOPE" = all ]; then
+	sysroot=$(tools/package/sysroot.sh "$GOARCH")
+fi
+MODULE_SYSROOT=$sysroot tools/cryptoserve-pkcs11/module/build.sh "$library" -s
 chmod 644 "$library"
 put tools/package/pkcs11/cryptoserve.module "$pkcs11/usr/share/p11-kit/modules/cryptoserve.module"
 put tools/package/pkcs11/pkcs11.yaml "$pkcs11/usr/share/cryptoserve-pkcs11/pkcs11.example.yaml"

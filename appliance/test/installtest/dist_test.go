@@ -49,6 +49,15 @@ LC_ALL=C sha256sum --check --strict SHA256SUMS`)
 	}
 }
 
+// TestDistModuleNeedsOldGlibc checks the dependency that the build derives from the library's symbols.
+func TestDistModuleNeedsOldGlibc(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	shell(t, *packages, `for file in cryptoserve-pkcs11_$VERSION-1_{amd64,arm64}.deb; do
+	dpkg-deb --field $file Depends | grep -Fx 'libc6 (>= 2.28)'
+done`)
+}
+
 // TestDistARM64 runs the arm64 packages' programs under QEMU. The packages are unpacked, not installed.
 func TestDistARM64(t *testing.T) {
 	t.Parallel()

@@ -289,7 +289,7 @@ CK_RV call_run(struct call *call) {
 	}
 	if (error)
 		return report(error == ENOMEM ? CKR_HOST_MEMORY : CKR_DEVICE_ERROR, "cannot use the helper %.1024s: %s%s",
-		              helper.path, strerrordesc_np(error), advice(error));
+		              helper.path, strerror(error), advice(error));
 	if (response.learned.size)
 		buffer_set(&learned, response.learned);
 	if (response.message.size)

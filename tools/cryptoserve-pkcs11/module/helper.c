@@ -67,7 +67,7 @@ static int open_pair(int type, struct endpoint *ours, int *theirs) {
 	return 0;
 }
 
-// spawn starts the launcher, which starts the helper and exits.
+// spawn starts the launcher, which starts the helper without the host's other descriptors, and exits.
 static int spawn(pid_t *launcher) {
 	int theirs;
 	int error = open_pair(SOCK_SEQPACKET, &control, &theirs);
@@ -78,8 +78,6 @@ static int spawn(pid_t *launcher) {
 	error = posix_spawn_file_actions_adddup2(&files, theirs, CONTROL_FD);
 	for (int fd = 0; fd < CONTROL_FD && !error; fd++)
 		error = posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_RDWR, 0);
-	if (!error)
-		error = posix_spawn_file_actions_addclosefrom_np(&files, CONTROL_FD + 1);
 
 	posix_spawnattr_t attributes;
 	sigset_t signals;

@@ -29,7 +29,7 @@ CK_RV C_GenerateRandom(CK_SESSION_HANDLE handle, CK_BYTE_PTR out, CK_ULONG size)
 	lock();
 
 	if (error)
-		return report(CKR_FUNCTION_FAILED, "getrandom failed: %s; allow that system call", strerrordesc_np(error));
+		return report(CKR_FUNCTION_FAILED, "getrandom failed: %s; allow that system call", strerror(error));
 	return CKR_OK;
 }
 
