@@ -22,5 +22,6 @@ mkdir -p -m 700 "$GNUPGHOME"
 GNUPGHOME=$(realpath "$GNUPGHOME")
 if [ -z "$(keys)" ]; then
 	echo "package: generating a signing key in $GNUPGHOME"
-	"${gpg[@]}" --quick-generate-key "CryptoServe packages" ed25519 sign never
+	# RHEL 8's rpm cannot verify Ed25519.
+	"${gpg[@]}" --quick-generate-key "CryptoServe packages" rsa4096 sign never
 fi
