@@ -14,8 +14,8 @@ description: |-
   Its master key stays in a PKCS#11 HSM, or in SoftHSM2 for testing. The
   cryptoserve CLI manages nodes, keys and permissions.
 umask: 0o022
-# systemd 251 added /etc/credstore. The deb does not depend on systemd, because a container needs none.
-deb: { breaks: ["systemd (<< 251)"] }
+# The deb does not depend on systemd, because a container needs none.
+deb: { breaks: ["systemd (<< 249)"] }
 rpm: { buildhost: localhost }
 contents:
   - { src: $STAGE/usr, dst: /usr, type: tree, expand: true }
@@ -27,14 +27,18 @@ contents:
   - { src: tools/package/files/lintian-overrides, dst: /usr/share/lintian/overrides/cryptoserve, packager: deb, file_info: { mode: 0o644 } }
 overrides:
   deb:
-    depends: ["libc6 (>= $GLIBC)", systemd-standalone-sysusers | systemd-sysusers, systemd-standalone-tmpfiles | systemd-tmpfiles]
+    depends:
+      - libc6 (>= $GLIBC)
+      # An older systemd has both programs without providing their names.
+      - systemd-standalone-sysusers | systemd-sysusers | systemd
+      - systemd-standalone-tmpfiles | systemd-tmpfiles | systemd
     recommends: [softhsm2]
     provides: ["cryptoserve-client (= $VERSION-1)"]
     conflicts: [cryptoserve-client]
     replaces: [cryptoserve-client]
     scripts: { postinstall: tools/package/deb/postinst, preremove: tools/package/deb/prerm, postremove: tools/package/deb/postrm }
   rpm:
-    depends: [glibc >= $GLIBC, systemd >= 251]
+    depends: [glibc >= $GLIBC, systemd >= 249]
     recommends: [softhsm]
     # "replaces" would become Obsoletes, and dnf would then upgrade every workstation to a server.
     provides: [cryptoserve-client = $VERSION-1]

@@ -71,9 +71,12 @@ put tools/package/files/config.yaml "$share/cryptoserve/config.example.yaml"
 for file in tools/package/dropins/*.conf; do
 	put "$file" "$share/cryptoserve/dropins/$(basename "$file")"
 done
+put tools/package/files/systemd-249.conf "$share/cryptoserve/systemd-249.conf"
 put appliance/deploy/prometheus/rules.yml "$share/cryptoserve/prometheus/rules.yml"
 put appliance/deploy/grafana/cryptoserve.json "$share/cryptoserve/grafana/cryptoserve.json"
 document cryptoserve "$server" ./appliance/cmd/cryptoserved ./tools/cryptoserve
+# This comes after document, which takes every executable for a Go program.
+install -D -m 755 tools/package/files/generator "$server/usr/lib/systemd/system-generators/cryptoserve-generator"
 (cd appliance/docs && find . \( -name '*.md' -o -name '*.yaml' -o -name '*.png' \) -print0 | xargs -0 -I{} install -D -m 644 {} "$share/doc/cryptoserve/manual/{}")
 
 # The Kubernetes KMS plugin, for control plane hosts.

@@ -42,6 +42,21 @@ func TestCredentials(t *testing.T) {
 	}
 }
 
+func TestPlaceholderIsNoCredential(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("CREDENTIALS_DIRECTORY", dir)
+	path := filepath.Join(dir, "token.pin")
+
+	for value, want := range map[string]string{"\n": "", "1": path, "1234\n": path, "": path} {
+		if err := os.WriteFile(path, []byte(value), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := Credential("token.pin"); got != want {
+			t.Errorf("%q: got %q, want %q", value, got, want)
+		}
+	}
+}
+
 // TestManagedSecret checks the permission policy and rotation for a secret behind a symbolic link, as Kubernetes
 // mounts it.
 func TestManagedSecret(t *testing.T) {

@@ -85,15 +85,26 @@ func (s Notifier) every(ctx context.Context, interval time.Duration, do func()) 
 	}
 }
 
-// Credential returns the path of a systemd credential, or "" if it does not exist.
+// placeholder is the value of a missing credential before systemd 251; see tools/package/files/systemd-249.conf.
+const placeholder = "\n"
+
+// Credential returns the path of a systemd credential, or "" if it does not exist or is only a placeholder.
 func Credential(name string) string {
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
 		return ""
 	}
+
 	path := filepath.Join(dir, name)
-	if _, err := os.Stat(path); err != nil {
+	info, err := os.Stat(path)
+	if err != nil {
 		return ""
+	}
+
+	if info.Size() == int64(len(placeholder)) { // a real secret is not read here
+		if value, err := os.ReadFile(path); err == nil && string(value) == placeholder {
+			return ""
+		}
 	}
 	return path
 }

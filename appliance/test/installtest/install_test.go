@@ -154,6 +154,7 @@ runuser -u ci -- bash /home/ci/job`, "hello from CI")
 	m.pkcs11Module()
 	m.kmip()
 	m.commandsAsRoot()
+	m.dropInForOldSystemd()
 	m.requireOutput("dpkg-query --show --showformat '${Depends} ${Breaks}' cryptoserve",
 		"libc6 (>= "+m.minimum("glibc")+")", "systemd (<< "+m.minimum("systemd")+")")
 
