@@ -6,14 +6,20 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"time"
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/finding"
+	"cryptoserve/appliance/internal/host"
 )
 
-// addressCheckInterval is how often a node resolves its own addresses. DNS may be incomplete when the node starts.
-const addressCheckInterval = 5 * time.Minute
+const (
+	// addressCheckInterval is how often a node resolves its own addresses. DNS may be incomplete when the node starts.
+	addressCheckInterval = 5 * time.Minute
+	// interfaceCheckInterval is how often it looks for a change of the host's addresses, which makes a check due.
+	interfaceCheckInterval = 2 * time.Second
+)
 
 // chooseNamesOffline selects and prints the default names of a node that is created without a setup connection.
 func (n *node) chooseNamesOffline(out io.Writer) (err error) {
@@ -41,12 +47,31 @@ func (n *node) watchAddresses(ctx context.Context) {
 	for _, p := range n.config().Warnings(ctx) {
 		n.log.Warn("questionable configuration setting", "problem", p.Error())
 	}
-	tick := time.NewTicker(addressCheckInterval)
-	defer tick.Stop()
+
+	for ctx.Err() == nil {
+		cfg := n.config()
+		assigned := host.ReadAddresses()
+		n.addressWarnings.Store(new(cfg.AddressWarnings(ctx)))
+		if err := cfg.RecordOwnAddresses(ctx, assigned); n.isNewFailure("own addresses", err) {
+			n.log.Warn("failed to record the host's addresses", "error", err)
+		}
+
+		n.awaitAddressCheck(ctx, cfg, assigned)
+	}
+}
+
+// awaitAddressCheck returns when the check of a configuration and the host's addresses is outdated, or ctx is canceled.
+func (n *node) awaitAddressCheck(ctx context.Context, cfg *config.Config, assigned host.Addresses) {
+	due := time.After(addressCheckInterval)
+	tick := time.Tick(interfaceCheckInterval)
 	for {
-		n.addressWarnings.Store(new(n.config().AddressWarnings(ctx)))
 		select {
-		case <-tick.C:
+		case <-tick:
+			if n.config() != cfg || !slices.Equal(host.ReadAddresses().All, assigned.All) {
+				return
+			}
+		case <-due:
+			return
 		case <-ctx.Done():
 			return
 		}

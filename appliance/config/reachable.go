@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cryptoserve/appliance/internal/host"
 )
 
 // lookupTimeout limits the name lookups of one address check.
@@ -37,7 +39,10 @@ func (c *Config) Warnings(ctx context.Context) []*Problem {
 func (c *Config) AddressWarnings(ctx context.Context) []*Problem {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	return Problems(c.locate(c.addressWarnings(ctx, net.DefaultResolver.LookupNetIP)...))
+
+	lookup := net.DefaultResolver.LookupNetIP
+	list := slices.Concat(c.addressWarnings(ctx, lookup), c.lostAddresses(ctx, lookup, host.HasAddress))
+	return Problems(c.locate(list...))
 }
 
 func (c *Config) addressWarnings(ctx context.Context, lookup lookupFunc) (list []error) {

@@ -21,6 +21,8 @@ const (
 	ConfigFile = "config.yaml"
 	// AccessFile tells commands on this host how to reach the node. It also holds the setup code, if the node has one.
 	AccessFile = "setup.json"
+	// OwnAddressesFile lists the configured addresses that the node has seen on its host. It is safe to delete.
+	OwnAddressesFile = "own-addresses.json"
 	// PINChangeFile exists while the outcome of a PIN change is unknown.
 	PINChangeFile = "pin-change.json"
 	// RequestFile holds the certificate signing request for an external CA.

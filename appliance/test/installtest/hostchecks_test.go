@@ -41,7 +41,23 @@ systemctl daemon-reload`)
 		m.await(`CRYPTOSERVE_HOME=/root/alice cryptoserve cluster status --output json | grep '"` + resource + `": {'`)
 	}
 
+	m.loseAddress()
 	m.run("sed -i s/0.0.0.0/" + m.name + "/ " + configFile + "; systemctl restart cryptoserve")
+}
+
+// loseAddress takes away the address that is among the node's default names, and returns it.
+func (m *host) loseAddress() {
+	m.t.Helper()
+	const state = "curl --silent --show-error --insecure https://127.0.0.1:8443/health/state"
+	lost := " | grep 'no longer has the address " + m.address + "'"
+	m.await("test -s " + dataDir + "/own-addresses.json")
+
+	m.run("ip address delete " + m.address + "/24 dev eth0")
+	m.run("cryptoserved config check " + configFile + " 2>&1" + lost)
+	m.await(state + lost)
+
+	m.run("ip address add " + m.address + "/24 dev eth0")
+	m.await("state=$(" + state + "); ! echo $state" + lost)
 }
 
 // setupProposals checks the clock's status and the proposed addresses, in the API and in the browser.
