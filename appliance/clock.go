@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"cryptoserve/api/wire"
+	"cryptoserve/appliance/finding"
 	"cryptoserve/appliance/internal/health"
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/clock"
@@ -118,4 +120,15 @@ func (n *node) clockFinding() *nodes.Problem {
 		return nil
 	}
 	return health.UntrustedClock(r)
+}
+
+// timeSyncFindings reports a clock that no time service maintains. The clock guard misses its drift, and so do peers
+// that drift with it. Development nodes and drills often run on such hosts, and have no remote clients.
+func (n *node) timeSyncFindings(c wire.HostClock) []finding.Finding {
+	if c.Synchronized != wire.ClockUnsynchronized || n.dev || n.cfg.InDrill() {
+		return nil
+	}
+	return []finding.Finding{{
+		Code: "clock-unsynchronized", Detail: "The host's clock is not synchronized.", NextStep: host.TimeSyncAdvice,
+	}}
 }

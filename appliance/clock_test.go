@@ -50,3 +50,17 @@ func TestUntrustedClockIsReportedAcrossRestarts(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsynchronizedClockIsReported(t *testing.T) {
+	n := &node{}
+	for status, want := range map[string]int{wire.ClockUnsynchronized: 1, wire.ClockSynchronized: 0, wire.ClockUnknown: 0} {
+		if got := n.timeSyncFindings(wire.HostClock{Synchronized: status}); len(got) != want {
+			t.Errorf("%s: got %v, want %d findings", status, got, want)
+		}
+	}
+
+	n.dev = true
+	if got := n.timeSyncFindings(wire.HostClock{Synchronized: wire.ClockUnsynchronized}); len(got) > 0 {
+		t.Errorf("a development node reports %v", got)
+	}
+}

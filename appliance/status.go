@@ -268,6 +268,7 @@ func (n *node) localFindings(state *wire.State) []finding.Finding {
 	list = append(list, memoryFindings(host.ReadMemory())...)
 	list = append(list, n.settingsFindings()...)
 	list = append(list, n.addressFindings()...)
+	list = append(list, n.timeSyncFindings(host.ReadClock())...)
 
 	list = append(list, finding.CheckExportable(n.hsm.Unexportable())...)
 	list = append(list, finding.CheckKeyProtection(n.hsm.Weakness())...)

@@ -40,6 +40,7 @@ var noticeGuides = map[string]string{
 	"keys-rotated":              "operate/key-rotation.md#the-master-key",
 	"issuer-keys-revoked":       "develop/workload-identity.md#keys",
 	"address-unreachable":       "operate/addresses.md#unreachable-addresses",
+	"clock-unsynchronized":      "operate/operations.md#clock-errors",
 	"unit-depends-on-share":     "operate/dependencies.md#shares-and-systemd",
 	"upgrade-not-finalised":     "operate/upgrades.md",
 	"standby":                   "operate/standby.md",

@@ -157,6 +157,7 @@ var Kinds = []Kind{
 	acceptable(cluster(membership.CodeDualControlOff, Notice, "One of several operators can act alone")),
 	cluster("issuer-keys-revoked", Notice, "The keys of a workload issuer were revoked"),
 	node("address-unreachable", Notice, "Other hosts cannot reach a configured address"),
+	node("clock-unsynchronized", Notice, "No time service keeps the host's clock correct"),
 	node("unit-depends-on-share", Notice, "A systemd drop-in keeps the service from starting without a share"),
 	node("name-not-applied", Notice, "The node keeps its previous name"),
 	node("findings-unknown", Notice, "The node's version does not report its findings to its peers"),

@@ -153,13 +153,15 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 		return
 	}
 	d.pass("node", id.NodeID+" is running version "+state.Version)
+
 	if state.Version != d.version {
 		d.fail("version", "the installed version is "+d.version,
 			"Restart the node into the installed version when the cluster can tolerate this node being down.")
 	}
+
 	for _, r := range state.Reasons {
-		if r.Code == "address-unreachable" {
-			continue // Examine has printed it with its line
+		if r.Code == "address-unreachable" || r.Code == "clock-unsynchronized" {
+			continue // Examine has checked that itself
 		}
 		if r.Urgency == string(finding.Notice) {
 			d.printf("notice %s: %s", r.Code, r.Detail)
