@@ -3,7 +3,6 @@ package offline
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -23,13 +22,7 @@ func CheckConfig(ctx context.Context, path string, notes io.Writer) error {
 	warnings, invalid := cfg.Warnings(ctx), cfg.Check()
 	if invalid == nil { // otherwise most of these would repeat an error
 		warnings = append(warnings, cfg.FileWarnings()...)
-		invalid = cfg.CheckModules()
 	}
-	if errors.Is(invalid, config.ErrModulesUnchecked) {
-		warnings = append(warnings, &config.Problem{File: path, Err: invalid})
-		invalid = nil
-	}
-
 	for _, warning := range warnings {
 		if _, err := fmt.Fprintln(notes, "warning:", warning); err != nil {
 			return err

@@ -52,9 +52,8 @@ func (d *diagnosis) fail(what, found, next string) {
 // argument is the version of this binary.
 func Examine(ctx context.Context, path, version string, out io.Writer) error {
 	d := &diagnosis{out: out, version: version}
-	invalid := config.Check(path)
-	if invalid != nil {
-		d.fail("configuration", strings.ReplaceAll(invalid.Error(), "\n", "; "),
+	if err := config.Check(path); err != nil {
+		d.fail("configuration", strings.ReplaceAll(err.Error(), "\n", "; "),
 			"Correct the configuration file or restore what it refers to, then run 'cryptoserved config check "+path+"'.")
 	} else {
 		d.pass("configuration", path)
@@ -66,9 +65,6 @@ func Examine(ctx context.Context, path, version string, out io.Writer) error {
 		}
 		for _, warning := range cfg.Warnings(ctx) {
 			d.printf("notice %s", warning)
-		}
-		if invalid == nil { // otherwise a missing module would be reported twice
-			d.modules(&cfg)
 		}
 		d.disks(&cfg)
 		d.node(ctx, &cfg)
@@ -87,18 +83,6 @@ func (d *diagnosis) clock() {
 		d.fail("clock", "not synchronized; it reads "+clock.Time, host.TimeSyncAdvice)
 	default:
 		d.printf("notice clock: %s", clock.Describe())
-	}
-}
-
-func (d *diagnosis) modules(c *config.Config) {
-	switch err := c.CheckModules(); {
-	case err == nil:
-		d.pass("PKCS#11 modules", "can be loaded")
-	case errors.Is(err, config.ErrModulesUnchecked):
-		d.printf("notice %s", err)
-	default:
-		d.fail("PKCS#11 modules", strings.ReplaceAll(err.Error(), "\n", "; "),
-			"Repair the installation of the vendor's client; see operate/hsms.md.")
 	}
 }
 
@@ -153,12 +137,10 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 		return
 	}
 	d.pass("node", id.NodeID+" is running version "+state.Version)
-
 	if state.Version != d.version {
 		d.fail("version", "the installed version is "+d.version,
 			"Restart the node into the installed version when the cluster can tolerate this node being down.")
 	}
-
 	for _, r := range state.Reasons {
 		if r.Code == "address-unreachable" || r.Code == "clock-unsynchronized" {
 			continue // Examine has checked that itself

@@ -19,7 +19,7 @@ func configCheckCommand() *cobra.Command {
 		Long: `Validate a configuration file as setup and a reload do, and check that the files it names
 are usable. Each problem is reported with its key and line. Warnings, such as an address
 that other hosts cannot reach, go to standard error and do not change the exit code. The
-command loads the PKCS#11 modules, but changes nothing and does not use the PIN.`,
+command changes nothing and does not use the PIN.`,
 		Args: exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := offline.CheckConfig(c.Context(), args[0], c.ErrOrStderr()); err != nil {

@@ -120,15 +120,6 @@ func (c *Client) Initialize() error {
 	return nil
 }
 
-// CheckLoad starts a process, has it load the library and stops it.
-func (c *Client) CheckLoad() error {
-	p, err := c.load()
-	if err == nil {
-		p.stop()
-	}
-	return err
-}
-
 // load starts a process that has loaded the library. Its error is a *LoadError.
 func (c *Client) load() (*process, error) {
 	p, err := start(&c.config)

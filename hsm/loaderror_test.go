@@ -10,7 +10,7 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-// brokenModules creates files that cannot serve as a module, and two that load.
+// brokenModules creates files that cannot serve as a module.
 const brokenModules = `
 library() { echo "$2" | gcc -shared -fPIC -Wl,-z,lazy -o "$1" -x c - -x none -Wl,--no-as-needed $3; }
 get='long C_GetFunctionList(void **out)'
@@ -61,13 +61,7 @@ func TestLoadErrorsGiveTheCause(t *testing.T) {
 		}
 	}
 	for name, cause := range causes {
-		wantCause(name, CheckModule(Config{Module: filepath.Join(dir, name)}), cause)
 		wantCause(name, probe(name), cause)
 	}
 	wantCause("a symbol that C_Initialize needs", probe("unresolved.so"), "undefined symbol: absent")
-
-	found := Config{Module: filepath.Join(dir, "dependent.so"), Env: []string{"LD_LIBRARY_PATH=" + dir + "/vendor"}}
-	if err := CheckModule(found); err != nil {
-		t.Errorf("with its dependency, the module must load without being initialized: %v", err)
-	}
 }
