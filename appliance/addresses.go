@@ -67,7 +67,7 @@ func (n *node) awaitAddressCheck(ctx context.Context, cfg *config.Config, assign
 	for {
 		select {
 		case <-tick:
-			if n.config() != cfg || !slices.Equal(host.ReadAddresses().All, assigned.All) {
+			if n.config() != cfg || !slices.Equal(host.RoutableAddresses(), assigned.All) {
 				return
 			}
 		case <-due:

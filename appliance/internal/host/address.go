@@ -29,53 +29,45 @@ func NetworkAddress() netip.Addr {
 
 // interfaceAddress returns an interface's first routable address, preferably IPv4, or the zero value.
 func interfaceAddress(i *net.Interface) netip.Addr {
-	routable := routableAddresses(i)
-	if len(routable) == 0 {
+	assigned, _ := i.Addrs() // the interface may have been removed
+	list := routable(assigned)
+	if len(list) == 0 {
 		return netip.Addr{}
 	}
-	return slices.MinFunc(routable, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
+	return slices.MinFunc(list, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
 }
 
-func routableAddresses(i *net.Interface) (routable []netip.Addr) {
-	assigned, _ := i.Addrs() // the interface may have been removed
+func routable(assigned []net.Addr) (list []netip.Addr) {
 	for _, a := range assigned {
 		prefix, err := netip.ParsePrefix(a.String())
 		if err == nil && prefix.Addr().IsGlobalUnicast() {
-			routable = append(routable, prefix.Addr())
+			list = append(list, prefix.Addr())
 		}
 	}
-	return routable
+	return list
 }
 
 // Addresses lists the routable addresses of this host.
 type Addresses struct {
 	All []netip.Addr
-	// Primary holds the first IPv4 and IPv6 address of each interface. It thereby omits a virtual address, which is added
-	// later. The loopback interface counts only if no other has an address.
+	// Primary holds NetworkAddress if that is an IPv4 address. Any other could be a virtual address: those follow an
+	// interface's own IPv4 address, but may precede its IPv6 address or have an interface to themselves.
 	Primary []netip.Addr
 }
 
 // ReadAddresses returns the host's addresses, or none if they cannot be read.
 func ReadAddresses() (found Addresses) {
-	interfaces, _ := net.Interfaces()
-	for _, i := range interfaces {
-		routable := routableAddresses(&i)
-		found.All = append(found.All, routable...)
-		if i.Flags&net.FlagLoopback != 0 {
-			continue
-		}
-
-		for _, inFamily := range []func(netip.Addr) bool{netip.Addr.Is4, netip.Addr.Is6} {
-			if first := slices.IndexFunc(routable, inFamily); first >= 0 {
-				found.Primary = append(found.Primary, routable[first])
-			}
-		}
-	}
-
-	if len(found.Primary) == 0 && len(found.All) > 0 {
-		found.Primary = found.All[:1]
+	found.All = RoutableAddresses()
+	if address := NetworkAddress(); address.Is4() {
+		found.Primary = []netip.Addr{address}
 	}
 	return found
+}
+
+// RoutableAddresses returns only Addresses.All, which is much cheaper on a host with many interfaces.
+func RoutableAddresses() []netip.Addr {
+	assigned, _ := net.InterfaceAddrs() // on failure, no address is known
+	return routable(assigned)
 }
 
 // HasAddress reports whether this host can listen on an address. That includes a virtual address which another host
