@@ -16,12 +16,7 @@ func TestVMUpgradeKeepsTheMachine(t *testing.T) {
 		upgrade() { echo "$1" >$defaults/etc/setting; "$SCRIPTS/update-etc.sh" .; }
 		`
 
-	scripts, err := filepath.Abs("../../tools/package/vm/static/usr/lib/cryptoserve-vm")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for name, script := range map[string]string{
+	runVMScripts(t, prepare, map[string]string{
 		"unedited setting":      `upgrade second; upgrade third; grep -x third etc/setting`,
 		"edited in 1.4.0":       `echo mine >etc/setting; upgrade second; grep -x mine etc/setting`,
 		"edited after adoption": `upgrade second; echo mine >etc/setting; upgrade third; grep -x mine etc/setting`,
@@ -29,7 +24,44 @@ func TestVMUpgradeKeepsTheMachine(t *testing.T) {
 		"linked setting":        `mv etc/setting mine; ln -s ../mine etc/setting; upgrade second; test -L etc/setting`,
 		"new setting":           `echo new >$defaults/etc/added; upgrade second; grep -x new etc/added`,
 		"host keys":             `echo mine >ssh_host_rsa_key; "$SCRIPTS/host-keys.sh" .; test "$(cat ssh_host_*)" = mine`,
-	} {
+	})
+}
+
+// TestVMAptHooks runs the scripts that cryptoserve-vm adds to apt, in a directory that stands for the root.
+func TestVMAptHooks(t *testing.T) {
+	const prepare = `debian=srv/cryptoserve/cryptoserve-vm-debian
+		index=var/lib/apt/lists/_var_lib_cryptoserve-vm_debian_._InRelease
+		mkdir -p $debian var/lib/{cryptoserve-vm,apt/lists} proc/1 run
+		touch $debian/InRelease $index
+		ln -s "boot/vmlinuz-$(uname -r)" vmlinuz
+
+		links() { "$SCRIPTS/link-repository.sh" .; test "$(readlink var/lib/cryptoserve-vm/debian)" = "$1"; }
+		process() { echo "$1" >proc/1/comm; echo "0-1 r-xp 0 0:0 1   $2" >proc/1/maps; }
+		notices() { "$SCRIPTS/reboot-notice.sh" . >output; test "$(grep -c 'reboot is needed' output)" = "$1"; }
+		`
+
+	runVMScripts(t, prepare, map[string]string{
+		"second repository":  `links /$debian; test ! -e $index`,
+		"removed repository": `links /$debian; rm -r $debian; links /srv/cryptoserve`,
+		"empty repository":   `rm $debian/InRelease; links /srv/cryptoserve`,
+		"nothing replaced":   `process sshd /usr/lib/libc.so.6; notices 0`,
+		"new kernel":         `ln -sf boot/vmlinuz-99 vmlinuz; notices 1`,
+		"replaced library":   `process cryptoserved '/usr/lib/libc.so.6 (deleted)'; notices 1`,
+		"replaced node":      `process cryptoserved '/usr/bin/cryptoserved (deleted)'; notices 0`,
+		"replaced apt":       `process apt-get '/usr/bin/apt-get (deleted)'; notices 0`,
+		"deleted data":       `process sshd '/memfd:data (deleted)'; notices 0`,
+		"package's request":  `touch run/reboot-required; notices 1`,
+	})
+}
+
+// runVMScripts runs each case after prepare, in its own directory. $SCRIPTS holds the scripts of cryptoserve-vm.
+func runVMScripts(t *testing.T, prepare string, cases map[string]string) {
+	scripts, err := filepath.Abs("../../tools/package/vm/static/usr/lib/cryptoserve-vm")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, script := range cases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 

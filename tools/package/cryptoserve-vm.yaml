@@ -13,7 +13,7 @@ description: |-
   limits and the boot services. Install it only on a machine that was created
   from the CryptoServe disk image.
 umask: 0o022
-# An offline machine has only the packages of its image, so depend on nothing that the 1.4.0 image lacks. Pull in nothing
+# An offline machine may have only the packages of its image, so depend on nothing that the 1.4.0 image lacks. Pull in nothing
 # that changes networking, as ping's recommended sysctl settings do. The server has no version, so that it can roll back.
 depends: [cryptoserve, "systemd (>= 257)", dbus, inotify-tools, iproute2, jq, openssh-client, passwd, sudo]
 recommends: [whiptail]

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Installs Debian in a new directory: tools/package/vm/base.sh TREE
+# Installs Debian in a new directory: tools/package/vm/base.sh TREE [MMDEBSTRAP-OPTION...]
 set -euo pipefail
 
+# Remove no package from this list: offline machines get updates only for these and their dependencies.
 packages=(
 	# The smaller cloud kernel lacks USB and most emulated devices.
 	linux-image-amd64 initramfs-tools zstd grub-cloud-amd64 grub-efi-amd64-signed shim-signed
@@ -20,7 +21,7 @@ packages=(
 mmdebstrap --quiet --variant=apt --architectures=amd64 --include="${packages[*]}" --dpkgopt=force-unsafe-io \
 	--setup-hook='mkdir -p "$1/etc/initramfs-tools/conf.d"' \
 	--setup-hook='echo RESUME=none >"$1/etc/initramfs-tools/conf.d/resume"' \
-	trixie "$1"
+	"${@:2}" trixie "$1"
 
 # The image keeps mmdebstrap's default sources, which have security updates only for a release that it knows.
 if ! grep -q trixie-security "$1/etc/apt/sources.list"; then

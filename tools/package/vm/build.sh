@@ -26,7 +26,7 @@ work=$(mktemp -d -p "${TMPDIR:-/var/tmp}")
 trap 'rm -rf --one-file-system "$work"' EXIT
 
 echo "vm: installing Debian and cryptoserve $version"
-"$here/base.sh" "$work/tree"
+"$here/debian.sh" "$dir" "$work/tree"
 "$here/configure.sh" "$work/tree" "$version" "$dir"
 "$here/check.sh" "$work/tree"
 

@@ -3,7 +3,7 @@
 # tools/package/vm/check.sh TREE
 set -euo pipefail
 
-files=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/files
+here=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 cd "$1"
 
 # report labels each line of its input.
@@ -31,7 +31,7 @@ findings() {
 		nonempty etc/{resolv.conf,environment} etc/apt/auth.conf* usr/local/share/ca-certificates
 		search -rliE '^[^#/]*(proxy|acquire::http)' etc/apt/apt.conf*
 		for path in etc/{hostname,hosts} etc/apt/sources.list.d/*; do
-			cmp -s "$path" "$files/$path" || echo "$path"
+			cmp -s "$path" "$here/files/$path" || cmp -s "$path" "$here/static/usr/share/cryptoserve-vm/$path" || echo "$path"
 		done
 		search -vxFf <(cat usr/share/ca-certificates/mozilla/*) -l etc/ssl/certs/ca-certificates.crt
 	} | report 'a setting of the build host'
