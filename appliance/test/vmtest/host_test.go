@@ -39,6 +39,8 @@ func (m *machine) checkHost() {
 		systemctl is-active systemd-timesyncd
 		runuser -u debian -- ping -c 1 127.0.0.1
 		type mount.nfs4 mount.cifs nft curl hv_kvp_daemon hv_vss_daemon
+		type unzip bzip2 xz rpm rpm2cpio cpio ps lsusb pkcs11-tool
+		ldconfig --print-cache | grep libusb-1.0.so.0
 		modinfo --filename nfsv4 cifs mptspi vmw_pvscsi vmxnet3 hv_storvsc hv_netvsc xen-blkfront xhci-pci`)
 }
 

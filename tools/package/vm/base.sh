@@ -14,6 +14,8 @@ packages=(
 	# sudo resolves the hostname, which DNS may not know.
 	libnss-myhostname
 	inotify-tools jq whiptail softhsm2
+	# HSM vendors' installers and instructions need these. opensc has pkcs11-tool.
+	unzip bzip2 xz-utils rpm procps libusb-1.0-0 usbutils opensc
 )
 
 # Without RESUME=none, the initramfs would name the build host's swap device.
