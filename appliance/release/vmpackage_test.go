@@ -54,6 +54,33 @@ func TestVMAptHooks(t *testing.T) {
 	})
 }
 
+// TestVMNetworkDefaults runs the boot scripts that only new images enable.
+func TestVMNetworkDefaults(t *testing.T) {
+	const prepare = `config=etc/netplan/50-cloud-init.yaml
+		network=run/systemd/network/10-netplan-lan.network
+		drop_ins=etc/systemd/network/10-netplan-lan.network.d
+		search=run/systemd/resolved.conf.d/cryptoserve-search.conf
+		mkdir -p etc/netplan run/systemd/network etc/systemd/network/10-netplan-default.network.d
+		touch $network
+
+		netplan() { touch generated; }
+		systemctl() { :; }
+		export -f netplan systemctl
+
+		seed() { printf '  %s\n' "$@" >$config; "$SCRIPTS/seed-network.sh" .; }
+		name() { echo "$1" >etc/hostname; "$SCRIPTS/search-domain.sh" .; }
+		`
+
+	runVMScripts(t, prepare, map[string]string{
+		"seed with DHCP":          `seed 'dhcp4: true'; grep -x '  dhcp-identifier: mac' $config; test -e generated`,
+		"seed with an identifier": `seed 'dhcp4: true' 'dhcp-identifier: duid'; test "$(grep -c mac $config)" = 0`,
+		"static seed":             `seed 'dhcp4: false'; test ! -e generated; test -d $drop_ins`,
+		"seed that routes DNS":    `echo 'Domains=~lab' >$network; seed 'dhcp4: false'; test ! -e $drop_ins`,
+		"qualified hostname":      `name node-1.corp.local; grep -x Domains=corp.local $search`,
+		"short hostname":          `name node-1.corp.local; name node-1; test ! -e $search`,
+	})
+}
+
 // runVMScripts runs each case after prepare, in its own directory. $SCRIPTS holds the scripts of cryptoserve-vm.
 func runVMScripts(t *testing.T, prepare string, cases map[string]string) {
 	scripts, err := filepath.Abs("../../tools/package/vm/static/usr/lib/cryptoserve-vm")

@@ -37,6 +37,9 @@ func (m *machine) checkHost() {
 		test "$(sshd -T | grep -cxE '(password|kbdinteractive)authentication no')" = 2
 		test -z "$(dpkg --verify cryptoserve-vm)"
 		systemctl is-active systemd-timesyncd
+		timedatectl show-timesync | grep -x RootDistanceMaxUSec=30s
+		grep -E '^search( .+)? example.com( |$)' /etc/resolv.conf
+		resolvectl domain | grep -E '^Link .*~local'
 		runuser -u debian -- ping -c 1 127.0.0.1
 		type mount.nfs4 mount.cifs nft curl hv_kvp_daemon hv_vss_daemon
 		type unzip bzip2 xz rpm rpm2cpio cpio ps lsusb pkcs11-tool

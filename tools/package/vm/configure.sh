@@ -37,7 +37,7 @@ apt=(apt-get -qq -o Dpkg::Use-Pty=0 -o Dir::Etc::SourceList=sources.list.d/crypt
 guest "${apt[@]}" update --error-on=any
 guest "${apt[@]}" install --no-install-recommends cryptoserve{,-vm,-archive-keyring}="$version-1" >/dev/null
 sed -i 's/^#listen:/listen:/' etc/cryptoserve/config.yaml
-guest systemctl --quiet enable cryptoserve cryptoserve-banner cryptoserve-grow-disk systemd-networkd
+guest systemctl --quiet enable cryptoserve cryptoserve-{banner,grow-disk,search-domain} systemd-networkd
 # This file opens the menu without a login. It is not in the package, so that no upgrade can restore it.
 install -D -m 600 /dev/null var/lib/cryptoserve-vm/first-boot
 # NFSv4 needs no port mapper, and an NFSv3 mount starts it.

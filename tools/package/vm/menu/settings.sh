@@ -63,6 +63,8 @@ netplan_config() {
 
 	if [[ -z $2 ]]; then
 		echo "      dhcp4: true"
+		echo "      dhcp-identifier: mac"
+		echo "      dhcp4-overrides: {use-domains: true}"
 	else
 		echo "      addresses: [$2]"
 	fi
@@ -70,7 +72,17 @@ netplan_config() {
 }
 
 # set_network INTERFACE ADDRESS GATEWAY
-set_network() { configure "$root/etc/netplan/90-cryptoserve-$1.yaml" 600 "$(netplan_config "$@")" netplan apply; }
+set_network() {
+	local networks=$root/etc/systemd/network
+	# These drop-ins resolve .local. Earlier images lack them.
+	local defaults=10-netplan-default.network.d drop_ins=10-netplan-00-$1.network.d
+
+	if [[ -d $networks/$defaults && ! -e $networks/$drop_ins ]]; then
+		ln -sfT $defaults "$networks/$drop_ins" || return
+	fi
+
+	configure "$root/etc/netplan/90-cryptoserve-$1.yaml" 600 "$(netplan_config "$@")" netplan apply
+}
 
 # restart UNIT: a rollback must not be refused because of the unit's start limit.
 restart() {
@@ -78,18 +90,19 @@ restart() {
 	systemctl restart "$1"
 }
 
-# The routing domain "~." gives these servers precedence over those from DHCP.
+# The routing domain "~." gives these servers precedence over those from DHCP, except for DHCP's own domain.
 set_dns_servers() {
 	local text=
 
-	[[ -z $1 ]] || printf -v text '[Resolve]\nDNS=\nDNS=%s\nDomains=~.' "$1"
+	[[ -z $1 ]] || printf -v text '[Resolve]\nDNS=\nDNS=%s\nDomains=~. ~local' "$1"
 	configure "$dns_file" 644 "$text" restart systemd-resolved
 }
 
+# Earlier images lack the limit that accepts a domain controller without a time source.
 set_time_servers() {
 	local text=
 
-	[[ -z $1 ]] || printf -v text '[Time]\nNTP=\nNTP=%s' "$1"
+	[[ -z $1 ]] || printf -v text '[Time]\nNTP=\nNTP=%s\nRootDistanceMaxSec=30' "$1"
 	configure "$time_file" 644 "$text" restart systemd-timesyncd
 }
 

@@ -5,3 +5,5 @@ network:
     default:
       match: {name: "e*"}
       dhcp4: true
+      # Windows matches reservations by MAC address, and the default identifier is a DUID.
+      dhcp-identifier: mac
