@@ -8,6 +8,9 @@ import (
 	"regexp"
 )
 
+// bootMenu is the last line of GRUB's menu.
+const bootMenu = "executed automatically"
+
 var (
 	setupCode   = regexp.MustCompile(`Setup code: \S+`)
 	setupBanner = regexp.MustCompile(
@@ -16,7 +19,6 @@ var (
 	timeBanner  = regexp.MustCompile(`Time: [\d-]+ [\d:]+ UTC \(NOT synchronized\)`)
 	loginPrompt = regexp.MustCompile(`\S+ login: `)
 	hostMenu    = regexp.MustCompile(`Host menu`)
-	bootMessage = regexp.MustCompile(`Welcome to .*Debian`)
 
 	bootFailure     = regexp.MustCompile(`Kernel panic.*|\(initramfs\)|emergency mode|Failed to start .*`)
 	controlSequence = regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]|[()].)?|[\r\x0e\x0f]`)

@@ -76,6 +76,18 @@ func (m *machine) powerOn() {
 	m.qemu = startQEMU(m.t, cmd)
 }
 
+// boot powers on a machine of this release, and skips GRUB's countdown, which takes minutes under emulation.
+func (m *machine) boot() {
+	m.powerOn()
+	m.answerConsole(bootMenu, "\r")
+}
+
+// reboot leaves the machine on its way to GRUB's menu.
+func (m *machine) reboot() {
+	m.root("systemd-run --on-active=5 --timer-property=AccuracySec=1 systemctl reboot")
+	m.consumed = len(m.qemu.Output.String())
+}
+
 func (m *machine) cutPower() { m.check(m.qemu.Stop(syscall.SIGKILL)) }
 
 func (m *machine) step(text string) {

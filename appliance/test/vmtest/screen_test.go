@@ -50,20 +50,32 @@ func (m *machine) press(text string) {
 // keyboardIdle reports whether the machine has read all keys, according to the 8042 controller's status register.
 func (m *machine) keyboardIdle() bool {
 	const outputBufferFull = 1
-	response := m.monitor("human-monitor-command", object{"command-line": "i /b 0x64"})
-
-	var status int
-	_, err := fmt.Sscanf(string(response), `"portb[0x0064] = 0x%x`, &status)
-	m.check(err)
-	return status&outputBufferFull == 0
+	return m.readPort(0x64)&outputBufferFull == 0
 }
 
-// screen returns the text of a VGA display that has not scrolled. Each character outside ASCII becomes "|".
+func (m *machine) readPort(port int) (value int) {
+	response := m.monitor("human-monitor-command", object{"command-line": fmt.Sprintf("i /b %#x", port)})
+
+	_, err := fmt.Sscanf(string(response), `"portb[0x%x] = 0x%x`, &port, &value)
+	m.check(err)
+	return value
+}
+
+// firstCell returns the offset to which the VGA display has scrolled, from its controller's start address registers.
+func (m *machine) firstCell() (offset int) {
+	for _, register := range []string{"0x0c", "0x0d"} {
+		m.monitor("human-monitor-command", object{"command-line": "o /b 0x3d4 " + register})
+		offset = offset<<8 | m.readPort(0x3d5)
+	}
+	return offset
+}
+
+// screen returns the text of a VGA display. Each character outside ASCII becomes "|".
 func (m *machine) screen() string {
 	const columns, rows = 80, 25
 
 	// A cell has a character byte and a color byte.
-	m.monitor("pmemsave", object{"val": 0xb8000, "size": 2 * columns * rows, "filename": "screen"})
+	m.monitor("pmemsave", object{"val": 0xb8000 + 2*m.firstCell(), "size": 2 * columns * rows, "filename": "screen"})
 	cells, err := os.ReadFile(filepath.Join(m.dir, "screen"))
 	m.check(err)
 

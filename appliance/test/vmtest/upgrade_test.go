@@ -66,8 +66,8 @@ func testPreviousRelease(t *testing.T) {
 	m.awaitConsole(timeBanner)
 
 	m.step("reboot, and decrypt")
-	m.root("systemd-run --on-active=5 --timer-property=AccuracySec=1 systemctl reboot")
-	m.awaitConsole(bootMessage)
+	m.reboot()
+	m.answerConsole(bootMenu, "\r")
 	m.awaitServing()
 	m.checkDecrypts(app, m.address)
 	m.checkMenuLocked()

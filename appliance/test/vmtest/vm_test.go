@@ -32,7 +32,7 @@ func testNewMachines(t *testing.T) {
 	first := newMachine(t, ports[0], biosAndVirtio)
 	first.step("boot the OVA's disk without a seed")
 	first.importOVA()
-	first.powerOn()
+	first.boot()
 	first.configureHost()
 
 	first.step("create the administrator, and log in over SSH")
@@ -45,7 +45,7 @@ func testNewMachines(t *testing.T) {
 	second.step("boot the qcow2 image with the manual's seed")
 	second.attachDisk(*image)
 	second.attachSeed()
-	second.powerOn()
+	second.boot()
 
 	first.step("run the boot loader steps of a GRUB and a kernel upgrade")
 	first.root(`dpkg-reconfigure --frontend noninteractive grub-cloud-amd64
