@@ -111,6 +111,59 @@ test_rollback() {
 	EOF
 }
 
+# answer ANSWER...: replaces whiptail, which then logs its arguments and gives these answers. "=" keeps a field's text.
+answer() {
+	printf '%s\n' "$@" >"$root/answers"
+	: >"$root/shown"
+
+	dialog() {
+		local next
+
+		echo "$*" >>"$root/shown"
+		[[ $* =~ --(menu|inputbox|passwordbox) ]] || return 0
+
+		read -r next <"$root/answers" || return
+		sed -i 1d "$root/answers"
+		[[ $next != = ]] || next=${!#}
+		echo "$next"
+	}
+}
+
+shown() { grep -q "$1" "$root/shown"; }
+
+test_rejected_value_is_shown_and_kept() {
+	answer 'ssh-ed25519 AAAAtypo' ''
+	succeeds ask inputbox Key Text '' check_ssh_key
+
+	succeeds shown '^Invalid input .*ssh-ed25519 AAAAtypo'
+	succeeds shown '^Key .* ssh-ed25519 AAAAtypo$'
+}
+
+test_rejected_password_is_not_shown() {
+	answer secret
+	fails ask passwordbox Password Text '' check_password
+
+	succeeds shown '^Invalid input'
+	fails shown secret
+}
+
+test_network_page_offers_current_values() {
+	interfaces() { echo eth0; }
+	ip() { :; } # the link is down
+	succeeds change set_network eth0 192.0.2.10/24 192.0.2.1
+
+	answer eth0 Static 192.0.2.11/24 =
+	succeeds network_page
+	succeeds shown '^Address method --default-item Static .*192.0.2.10/24.*gateway: 192.0.2.1'
+	succeeds shown '^Static address .* 192.0.2.10/24$'
+	succeeds test "$(static_address eth0) $(current_gateway eth0)" = '192.0.2.11/24 192.0.2.1'
+
+	answer eth0 DHCP
+	succeeds network_page
+	succeeds grep -q 'dhcp-identifier: mac' "$(network_file eth0)"
+	fails grep 192.0.2 "$(network_file eth0)"
+}
+
 test_interrupt_does_not_prevent_rollback() {
 	netplan() {
 		kill -INT "$BASHPID"
@@ -202,8 +255,7 @@ fi
 
 menu=$(dirname "${BASH_SOURCE[0]}")/../../../../tools/package/vm/menu
 source "$menu/access.sh" "${2:?}" || exit
-source "$menu/validate.sh" || exit
-source "$menu/settings.sh" || exit
+here=$menu source "$menu/pages.sh" || exit
 
 fake_host
 new_image

@@ -6,24 +6,32 @@ width=76
 dialog() { whiptail --backtitle 'CryptoServe Appliance' --output-fd 3 --title "$@" 3>&1 >/dev/tty; }
 
 # tell TITLE TEXT
-tell() { dialog "$1" --msgbox -- "$2" 10 $width; }
+tell() { dialog "$1" --msgbox -- "$2" 14 $width; }
 
 # confirm TITLE TEXT
 confirm() { dialog "$1" --yes-button Apply --no-button Cancel --yesno -- "$2" 16 $width; }
 
-# choose TITLE TEXT [TAG DESCRIPTION]...
-choose() { dialog "$1" --menu -- "$2" 15 $width 6 "${@:3}"; }
+# choose TITLE TEXT DEFAULT [TAG DESCRIPTION]...
+choose() { dialog "$1" --default-item "$3" --menu -- "$2" 16 $width 6 "${@:4}"; }
 
 # ask inputbox|passwordbox TITLE TEXT DEFAULT CHECK...: repeats a question until the check accepts the answer.
+#
+# A rejected answer stays in the field, unless it is a password.
 ask() {
 	local box=$1 title=$2 text=$3 default=$4 check=("${@:5}") answer problem
+	local height=$((7 + $(printf '%b\n' "$text" | fold -sw $((width - 6)) | wc -l)))
 
-	while answer=$(dialog "$title" "--$box" -- "$text" 11 $width "$default"); do
+	while answer=$(dialog "$title" "--$box" -- "$text" $height $width "$default"); do
 		[[ $box == passwordbox ]] || read -r answer <<<"$answer" # trims spaces
 
 		if problem=$("${check[@]}" "$answer"); then
 			printf '%s' "$answer"
 			return 0
+		fi
+
+		if [[ $box == inputbox ]]; then
+			default=$answer
+			problem="You entered: ${answer:0:120}\n\n$problem"
 		fi
 		tell 'Invalid input' "$problem\n\nNothing was changed."
 	done

@@ -5,6 +5,8 @@
 source "$here/validate.sh"
 # shellcheck source=settings.sh
 source "$here/settings.sh"
+# shellcheck source=current.sh
+source "$here/current.sh"
 # shellcheck source=dialogs.sh
 source "$here/dialogs.sh"
 
@@ -12,16 +14,6 @@ export LC_ALL=C.UTF-8
 # The default is also cloud-init's.
 account=${SUDO_USER:-debian}
 [[ $account != root ]] || account=debian
-
-# servers FILE: prints the servers that the menu has set.
-servers() { grep -soP '^(DNS|NTP)=\K.+' "$1"; }
-
-# interfaces prints a line for each Ethernet interface that is not part of a bond or bridge.
-interfaces() {
-	ip -json address | jq --raw-output '
-		.[] | select((.ifname | test("^e\\w+$")) and .master == null) |
-		[.ifname, .address, (.addr_info[] | select(.family == "inet") | "\(.local)/\(.prefixlen)")] | join("  ")'
-}
 
 hostname_page() {
 	local name saved='The hostname is set.'
@@ -46,11 +38,11 @@ choose_interface() {
 		return 1
 	fi
 
-	choose 'Network interface' 'Select an interface with the arrow keys.' "${items[@]}"
+	choose 'Network interface' 'Select an interface with the arrow keys.' '' "${items[@]}"
 }
 
 network_page() {
-	local interface method address='' gateway='' text
+	local interface method=DHCP address gateway shown text
 
 	if $logged_in && ! has_password "$account"; then
 		tell 'Password needed' 'A wrong address would lock you out. First set a console password under Administrator.'
@@ -58,17 +50,27 @@ network_page() {
 	fi
 
 	interface=$(choose_interface) || return
-	method=$(choose 'Address method' "How does $interface get its IPv4 address?" \
+	address=$(static_address "$interface")
+	gateway=$(current_gateway "$interface")
+	[[ -z $address ]] || method=Static
+
+	shown=${address:-$(active_addresses dev "$interface" | xargs)}
+	text="Current address: ${shown:-none} ($method)"
+	text+="\nCurrent gateway: ${gateway:-none}\n\nHow does $interface get its IPv4 address?"
+	method=$(choose 'Address method' "$text" $method \
 		DHCP '  From a DHCP server' Static '  Enter an address and a gateway') || return
 
-	text="Address: from DHCP"
 	if [[ $method == Static ]]; then
 		address=$(ask inputbox 'Static address' \
-			'Enter the IPv4 address and prefix length, such as 192.0.2.10/24.' '' check_address) || return
+			'Enter the IPv4 address and prefix length, such as 192.0.2.10/24.' "$address" check_address) || return
 		gateway=$(ask inputbox 'Default gateway' \
 			"Enter the router's address, or leave it empty for none. Give only one interface a gateway." \
-			'' check_gateway "$address") || return
+			"$gateway" check_gateway "$address") || return
 		text="Address: $address\nGateway: ${gateway:-none}"
+	else
+		address=
+		gateway=
+		text="Address: from DHCP"
 	fi
 
 	text+="\n\nThis replaces all settings of $interface, including its name servers, and can interrupt connections."
@@ -80,6 +82,7 @@ network_page() {
 
 dns_page() {
 	local list text='Enter IP addresses, separated by spaces.\nLeave it empty to use those from DHCP or cloud-init.'
+	text+="\n\nCurrent: $(current_dns_servers)"
 
 	list=$(ask inputbox 'DNS servers' "$text" "$(servers "$dns_file")" check_dns_servers) || return
 	save 'The name servers are set.' set_dns_servers "$list"
@@ -88,6 +91,7 @@ dns_page() {
 time_page() {
 	local list text='Enter the names or addresses of NTP servers, separated by spaces.'
 	text+="\nLeave it empty to use those from DHCP or cloud-init, or Debian's pool."
+	text+="\n\nCurrent: $(current_time_servers)"
 
 	list=$(ask inputbox 'Time servers' "$text" "$(servers "$time_file")" check_time_servers) || return
 	save 'The time servers are set. The login banner shows whether the clock is synchronized.' set_time_servers "$list"
@@ -100,8 +104,14 @@ administrator_page() {
 
 	password=$(ask passwordbox 'Console password' "$text" '' check_password) || return
 	ask passwordbox 'Repeat password' 'Enter the password again.' '' check_repeated "$password" >/dev/null || return
-	key=$(ask inputbox 'SSH public key' \
-		'SSH accepts only keys. Enter a public key to add, or leave it empty.' '' check_ssh_key) || return
+
+	text="SSH accepts only keys. Enter a public key to add, or leave it empty."
+	text+="\n\nTo avoid typing a key, put it on a web server and leave this empty. Then log in here as $account,"
+	text+=" fetch it, and compare its fingerprint:\n"
+	text+="\n  mkdir -p ~/.ssh"
+	text+="\n  curl -f https://SERVER/key.pub >>~/.ssh/authorized_keys"
+	text+="\n  ssh-keygen -lf ~/.ssh/authorized_keys"
+	key=$(ask inputbox 'SSH public key' "$text" '' check_ssh_key) || return
 
 	text="User: $account\nNew SSH key: $(key_fingerprint "$key" || echo none)"
 	$logged_in || text+="\n\nThis closes the menu and shows the setup code. The menu then needs this user's login."
@@ -112,17 +122,16 @@ administrator_page() {
 
 # choose_page DEFAULT
 choose_page() {
-	local addresses dns ntp items
+	local addresses gateway items
 	local text='Configure this host. Select Administrator last: it closes this menu and shows the setup code.'
 
-	addresses=$(ip -4 -oneline address show scope global | awk '{ print $4 }' | xargs)
-	dns=$(servers "$dns_file") || dns=automatic
-	ntp=$(servers "$time_file") || ntp=automatic
+	addresses=$(active_addresses | xargs)
+	gateway=$(active_gateway)
 	mapfile -t items < <(printf '%s\n  %.50s\n' \
 		Hostname "$(hostname)" \
-		Network "${addresses:-no address yet}" \
-		DNS "$dns" \
-		Time "$ntp" \
+		Network "${addresses:-no address yet}, gateway ${gateway:-none}" \
+		DNS "$(current_dns_servers)" \
+		Time "$(current_time_servers)" \
 		Administrator "Password and SSH key of $account")
 
 	if $logged_in; then

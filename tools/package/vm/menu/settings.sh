@@ -5,6 +5,9 @@
 dns_file=$root/etc/systemd/resolved.conf.d/cryptoserve-menu.conf
 time_file=$root/etc/systemd/timesyncd.conf.d/cryptoserve-menu.conf
 
+# network_file INTERFACE
+network_file() { echo "$root/etc/netplan/90-cryptoserve-$1.yaml"; }
+
 # write_file FILE MODE TEXT: replaces a file atomically and durably, or removes it if TEXT is empty.
 write_file() {
 	local file=$1 mode=$2 text=$3
@@ -81,7 +84,7 @@ set_network() {
 		ln -sfT $defaults "$networks/$drop_ins" || return
 	fi
 
-	configure "$root/etc/netplan/90-cryptoserve-$1.yaml" 600 "$(netplan_config "$@")" netplan apply
+	configure "$(network_file "$1")" 600 "$(netplan_config "$@")" netplan apply
 }
 
 # restart UNIT: a rollback must not be refused because of the unit's start limit.
