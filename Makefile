@@ -220,11 +220,13 @@ test-dist: dist ## Test the checksums, the clients, the arm64 server under QEMU 
 
 # The qcow2 image of an earlier release with the same signing key. If it is set, test-vm also upgrades that image.
 PREVIOUS_IMAGE ?=
+NEWEST_IMAGE = "$$(ls -t '$(abspath $(PACKAGES))'/cryptoserve-*-amd64.qcow2 | head -n 1)"
 
 test-vm: vm ## Install, join and upgrade virtual appliances in QEMU, and save screenshots in PICTURES; needs root, not run in CI
 	@tools/package/deps.sh qemu-system-x86_64:qemu-system-x86 /usr/share/ovmf/OVMF.fd:ovmf ssh:openssh-client curl
-	$(TEST) -count=1 -v -timeout 2h -tags e2e ./appliance/test/vmtest \
-		-args -image "$$(ls -t '$(abspath $(PACKAGES))'/cryptoserve-*-amd64.qcow2 | head -n 1)" \
+	appliance/test/vmtest/testdata/outdated.sh $(NEWEST_IMAGE) .cache/outdated.qcow2
+	$(TEST) -count=1 -v -timeout 4h -tags e2e ./appliance/test/vmtest \
+		-args -image $(NEWEST_IMAGE) -outdated '$(abspath .cache/outdated.qcow2)' \
 		-previous '$(abspath $(PREVIOUS_IMAGE))' -pictures '$(abspath $(PICTURES))'
 
 # If PICTURES is empty, no screenshots are taken.

@@ -65,11 +65,12 @@ func (m *machine) attachSeed() {
 	m.hardware = append(m.hardware, "-drive", "if=virtio,format=raw,readonly=on,file=seed.img")
 }
 
-// attachRepository attaches a tar archive of the image's apt repository, and returns its device in the machine.
+// attachRepository attaches a tar archive of the image's apt repositories, and returns its device in the machine.
 func (m *machine) attachRepository() string {
 	m.host("bash", "-ec", `exec >repository.tar
 		cd "$1"
-		tar --create InRelease Packages Packages.gz *_"$2"-1_{amd64,all}.deb`, "bash", filepath.Dir(*image), imageVersion())
+		tar --create InRelease Packages Packages.gz *_"$2"-1_{amd64,all}.deb cryptoserve-vm-debian`,
+		"bash", filepath.Dir(*image), imageVersion())
 
 	m.hardware = append(m.hardware,
 		"-drive", "if=none,id=repository,format=raw,readonly=on,file=repository.tar",

@@ -18,8 +18,12 @@ import (
 	"cryptoserve/appliance/test/programs"
 )
 
-// patience limits each wait. An emulated boot takes minutes on a busy host.
-const patience = 20 * time.Minute
+const (
+	// patience limits each wait. An emulated boot takes minutes on a busy host.
+	patience = 20 * time.Minute
+	// upgradePatience is enough to install a kernel and all of Debian's other updates.
+	upgradePatience = time.Hour
+)
 
 var (
 	// Linux leaves an ISA display in text mode, in which the test can read it.
@@ -39,11 +43,13 @@ type machine struct {
 	serial   io.Writer
 	consumed int // bytes of serial output that awaitConsole has passed
 	pictures int // screenshots so far
+
+	commandLimit time.Duration
 }
 
 // newMachine returns a machine that has no disk yet.
 func newMachine(t *testing.T, p port, hardware []string) *machine {
-	m := &machine{port: p, t: t, dir: t.TempDir(), hardware: slices.Clone(hardware)}
+	m := &machine{port: p, t: t, dir: t.TempDir(), hardware: slices.Clone(hardware), commandLimit: patience}
 	m.host("ssh-keygen", "-t", "ed25519", "-N", "", "-C", "test", "-f", "key")
 	return m
 }
@@ -133,7 +139,7 @@ func (m *machine) writeFile(name, text string) string {
 
 // run runs a program on the test's host and returns its standard output.
 func (m *machine) run(input, program string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(m.t.Context(), m.commandLimit)
 	defer cancel()
 
 	var stderr strings.Builder

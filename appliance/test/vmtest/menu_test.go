@@ -92,6 +92,10 @@ func (m *machine) logIn() {
 	m.answerConsole("Password:", "not the password\r")
 	m.awaitConsole(regexp.MustCompile("Login incorrect"))
 
+	m.logInOnScreen()
+}
+
+func (m *machine) logInOnScreen() {
 	m.awaitScreen(loginPrompt)
 	m.screenshot("Login")
 	m.press("debian\r")

@@ -3,25 +3,39 @@
 package vmtest
 
 import (
+	"strings"
 	"testing"
 
 	"cryptoserve/api/wire"
 )
 
-// upgrade runs a script, which must neither open the menu nor change networking, names, mounts or host keys.
-func (m *machine) upgrade(script string) {
+// upgrade runs a script, which must neither open the menu nor change networking, names, mounts or host keys. It
+// returns the script's output.
+func (m *machine) upgrade(script string) string {
 	m.t.Helper()
 	const settings = `sha256sum /etc/{hostname,hosts,fstab,nsswitch.conf} /etc/netplan/* /etc/ssh/ssh_host_*
 		ip -4 -brief address`
 
+	// A full initramfs takes too long under emulation, and the running kernel needs no new one.
+	const prologue = `printf 'MODULES=dep\nCOMPRESSLEVEL=1\n' >/etc/initramfs-tools/conf.d/test
+		echo update_initramfs=no >>/etc/initramfs-tools/update-initramfs.conf
+		export DEBIAN_FRONTEND=noninteractive
+		apt-get() { command apt-get --yes "$@"; }
+		`
+
 	before := m.root(settings)
-	m.root("export DEBIAN_FRONTEND=noninteractive\n" + script)
+
+	m.commandLimit = upgradePatience
+	output := m.root(prologue + script)
+	m.commandLimit = patience
+
 	if after := m.root(settings); after != before {
 		m.t.Errorf("after the upgrade, the settings are\n%s\nwant\n%s", after, before)
 	}
 
 	m.awaitRoot("systemctl is-active cryptoserve-banner")
 	m.expect("test ! -e /var/lib/cryptoserve-vm/first-boot")
+	return output
 }
 
 // upgradeStaticFiles installs a later cryptoserve-vm that changes two settings, one of which the administrator has edited.
@@ -58,10 +72,15 @@ func testPreviousRelease(t *testing.T) {
 	app := m.encrypt(record)
 
 	m.step("upgrade with apt")
-	m.upgrade(`tar --extract --directory /srv/cryptoserve --file ` + repository + `
-		apt-get update
-		apt-get dist-upgrade --yes
-		apt-get install --yes --no-install-recommends cryptoserve-vm
+	m.root("tar --extract --directory /srv/cryptoserve --file " + repository)
+	commands := m.manual("Upgrade")[0]
+
+	output := m.upgrade(commands + "\napt-get install --no-install-recommends cryptoserve-vm")
+	if !strings.Contains(output, "repeat 'apt-get update'") {
+		t.Errorf("want a request to repeat the commands, got:\n%s", output)
+	}
+
+	m.upgrade(commands + `
 		cryptoserve upgrade --interrupt --wait 10m --timeout 10m`)
 	m.awaitConsole(timeBanner)
 
@@ -74,5 +93,6 @@ func testPreviousRelease(t *testing.T) {
 
 	m.expect(`systemctl is-system-running --wait || { systemctl --failed; false; }
 		test "$(cryptoserve status --json | jq --raw-output .version)" = '` + imageVersion() + `'
+		test -z "$(` + outdatedPackages + `)"
 		test ! -e /usr/local/sbin/cryptoserve-banner.sh`)
 }

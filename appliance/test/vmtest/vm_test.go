@@ -9,15 +9,17 @@ import (
 
 var (
 	image         = flag.String("image", "", "absolute path of the qcow2 image, next to its other formats and its packages")
+	outdatedImage = flag.String("outdated", "", "absolute path of the image from testdata/outdated.sh")
 	previousImage = flag.String("previous", "", "absolute path of an earlier release's image with the same signing key")
 	pictures      = flag.String("pictures", "", "absolute path of a directory for screenshots")
 )
 
 func TestAppliance(t *testing.T) {
-	if *image == "" {
-		t.Fatal("-image is not set; run 'make test-vm'")
+	if *image == "" || *outdatedImage == "" {
+		t.Fatal("-image or -outdated is not set; run 'make test-vm'")
 	}
 
+	t.Run("offline", testOfflineSite)
 	t.Run("new", testNewMachines)
 	if *previousImage != "" {
 		t.Run("previous", testPreviousRelease)
