@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"cryptoserve/engine/crypto/algs"
@@ -61,7 +62,7 @@ func weakProviderKeys(weak []jwks.WeakKey) (issues []inventory.Issue) {
 // weakIssuerKeys ignores the keys that workload authentication skips in every mode.
 func weakIssuerKeys(document []byte) (issues []inventory.Issue, err error) {
 	keys, _, err := jwks.Parse(document)
-	if err != nil {
+	if err != nil && !errors.Is(err, jwks.ErrNoKeys) {
 		return nil, fmt.Errorf("its JWK Set: %w", err)
 	}
 

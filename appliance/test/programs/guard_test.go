@@ -13,6 +13,7 @@ func TestTestsUseTheLauncher(t *testing.T) {
 	testenv.Convention(t)
 	exceptions := map[string]string{
 		"appliance/test/programs/process.go":                  "is the launcher",
+		"api/sdk/sdktest/sdktest.go":                          "ships with the SDK, and may import nothing else",
 		"appliance/cmd/cmdutil/signal_test.go":                "closes the pipes of a running process",
 		"appliance/test/clustertest/network_linux_test.go":    "checks for leaked children, so must not wait for them",
 		"appliance/test/clustertest/supervisor_linux_test.go": "starts on a thread with a namespace and a disk filter",

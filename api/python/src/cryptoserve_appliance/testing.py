@@ -11,6 +11,7 @@ from typing import Dict, Optional, Sequence
 from .errors import CryptoServeError
 from .files import Name
 from .service import Client, CryptoServe
+from .streams import replacing
 
 # A shell script that becomes the node, and stops it when standard input closes. That also happens if the test process
 # is killed.
@@ -75,8 +76,8 @@ class Node:
 
         self.ca = (self.dir / "ca.pem").read_text()
         self._token_file = self.dir / "test.token"
-        self._token_file.touch(mode=0o600)
-        self._token_file.write_text(self.token)
+        with replacing(self._token_file) as file:
+            file.write(self.token.encode())
 
     @property
     def environ(self) -> Dict[str, str]:
