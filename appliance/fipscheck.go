@@ -44,7 +44,7 @@ func (f fipsNodes) CheckHost(ctx context.Context, q compliance.FIPSQuery) (issue
 		seen := time.UnixMilli(c.At).UTC().Format(time.RFC3339)
 		issues = append(issues, inventory.Issue{
 			Kind: inventory.KindConnection, Name: "client " + c.Event.Host,
-			Problem: "the client, last seen " + seen + ", cannot connect: " + c.Event.Problem.What, Fix: c.Event.Problem.Fix,
+			Problem: "the client, last seen " + seen + ", cannot connect: " + c.Event.What, Fix: c.Event.Fix,
 		})
 	}
 	if !complete {
