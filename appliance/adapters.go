@@ -164,7 +164,7 @@ func (n *node) unattendedNode(address string) *unattended.Node {
 		Dir: n.cfg.Dir(), FIPS: n.cfg.FIPS, Joined: n.identity.Joined, TenantName: initialTenant,
 		Address: address, KMIPAddress: n.kmipAddress(), ServiceURL: n.config().ServiceURL(), CA: n.pki.OwnCAsPEM(),
 		Engine: n.engine, View: clusterAdapter{n.cluster}.View, Issuer: n.issuer, Verifier: n.verifier,
-		SetPassword: n.setPassword, Log: n.log, API: n.apiServer.Handler(), AliasToken: n.authn.setAlias,
+		SetPassword: n.setPassword, Log: n.log, AliasToken: n.authn.setAlias,
 	}
 }
 

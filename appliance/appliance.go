@@ -127,6 +127,7 @@ func RunUnattended(ctx context.Context, plan unattended.Plan, out io.Writer, log
 // finishUnattended runs the plan's last step, and reports that the node is ready.
 func (n *node) finishUnattended(ctx context.Context, plan *unattended.Plan, address string, out io.Writer) error {
 	ready := n.unattendedNode(address)
+	ready.API = n.apiServer.Handler()
 	if err := plan.Ready(ctx, ready); err != nil {
 		return err
 	}

@@ -109,7 +109,8 @@ var settingsTypes = map[string]settingsType{
 		notCopies: "state.planner.withValidReferences impact.planRevokeGrant",
 	},
 	"applications.ApplicationSpec": {
-		notCopies: "devnode.populate devnode.writeVaultToken applications.Service.EnrollKMIPClient applications.Service.buildRegistration",
+		notCopies: "devnode.populate devnode.writeVaultToken devnode.tokenApplicationSpec " +
+			"applications.Service.EnrollKMIPClient applications.Service.buildRegistration",
 	},
 	"applications.ApplicationChange": {},
 	"command.ChangeApplication":      {},
@@ -121,7 +122,7 @@ var settingsTypes = map[string]settingsType{
 		},
 		notCopies: "sdk.Config.requestCredential console.applicationOperations",
 	},
-	"wire.ChangeApplicationRequest": {},
+	"wire.ChangeApplicationRequest": {notCopies: "devnode.resetGrants"},
 	"manifest.Application":          {notCopies: "manifest.planner.deferGrants manifest.Application.sortGrants"},
 
 	// Grants.
@@ -129,7 +130,7 @@ var settingsTypes = map[string]settingsType{
 		other:     "Context",
 		notCopies: "devnode.populate state.updatedAdminRevocations diff.prefixPermissions applications.Service.buildRegistration",
 	},
-	"entity.PrefixGrant":   {notCopies: "devnode.writeVaultToken"},
+	"entity.PrefixGrant":   {notCopies: "devnode.writeVaultToken devnode.tokenApplicationSpec"},
 	"entity.SecretGrant":   {},
 	"entity.SigningGrant":  {},
 	"entity.PatternGrants": {notCopies: "state.planner.narrowGrants"},
@@ -144,7 +145,7 @@ var settingsTypes = map[string]settingsType{
 	},
 	"grantspec.Lists":   {},
 	"wire.Grant":        {notCopies: "console.applicationOperations"},
-	"wire.PrefixGrant":  {},
+	"wire.PrefixGrant":  {notCopies: "devnode.resetGrants"},
 	"wire.SecretGrant":  {},
 	"wire.SigningGrant": {},
 	"wire.Budget":       {},

@@ -39,10 +39,8 @@ var uncalled = map[string]string{
 	"hsm.Profiles":                   "The manual lists every profile",
 
 	// Other packages' tests use these hooks and shortcuts.
-	"api/server.Server.Handler":                 "Serves requests without a listener",
 	"api/server/bootstrap.Server.Handler":       "Serves requests without a listener",
 	"cluster.Node.Snapshot":                     "Forces a snapshot, which is then searched for secrets",
-	"cluster/state.TenantView.Contexts":         "Lists contexts without paging",
 	"cluster/state.View.CountVisits":            "Measures work without timing it",
 	"cluster/state.View.Records":                "Compares whole states",
 	"engine/material/keyring.Service.CachedIDs": "Shows that destroyed keys leave memory",
