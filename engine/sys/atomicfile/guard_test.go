@@ -28,6 +28,7 @@ var directChanges = map[string]struct {
 	"api/evidence/export.go":                  {1, "outputFile and writeManifest sync"},
 	"api/server/spool/spool.go":               {3, scratch},
 	"appliance/console/downloads.go":          {3, scratch},
+	"appliance/devnode/tempdir.go":            {2, scratch},
 	"appliance/internal/datadir/drill.go":     {6, selfSynced},
 	"appliance/internal/host/files.go":        {2, repeatable},
 	"appliance/internal/hsmops/pin.go":        {3, selfSynced},
