@@ -57,6 +57,7 @@ func TestQuickStart(t *testing.T) {
 	}
 
 	checkSDKPages(t, clone, address)
+	followDeveloperPath(t, clone)
 
 	if !strings.Contains(readme, "<"+printed["Console"]+">") || !strings.Contains(readme, "`"+printed["User"]+"`") {
 		t.Errorf("the README does not name the console %s and the user %s", printed["Console"], printed["User"])
@@ -86,11 +87,13 @@ func TestQuickStart(t *testing.T) {
 func checkSDKPages(t *testing.T, clone, address string) {
 	t.Helper()
 	page := read(t, clone, manual+"develop/python-sdk.md")
-	login := regexp.MustCompile(`bin/cryptoserve login .*`).FindString(page)
+	login := regexp.MustCompile(`cryptoserve login .*`).FindString(page)
 	if login == "" || !strings.Contains(read(t, clone, manual+"develop/go-sdk.md"), login) {
 		t.Fatal("the Python and Go pages must show the same login command")
 	}
-	shell(t, clone, strings.ReplaceAll(login, "127.0.0.1:8443", address))
+
+	afterMakeRun := strings.NewReplacer(tutorialAddress, address, "node/", ".dev/")
+	shell(t, clone, "bin/"+afterMakeRun.Replace(login))
 	shell(t, clone, `.dev/venv/bin/python -c "$1"`, regexp.MustCompile("(?s)```python\n(.*?)```").FindStringSubmatch(page)[1])
 }
 

@@ -18,7 +18,6 @@ import (
 
 // foreignPrefixes begin the names that look like the repository's own, but are not.
 var foreignPrefixes = []string{
-	"cluster/1",            // the tutorial's data directory
 	"crypto/internal/",     // the Go standard library
 	"softhsm/SoftHSMv2",    // a GitHub project
 	"TestShopEncrypts",     // the example in develop/ci.md
@@ -232,7 +231,7 @@ func TestMissingReferencesAreFound(t *testing.T) {
 		{page, "See get.go, **web/put.go**, `run.sh` and get*.go.", "get.go web/put.go run.sh get*.go"},
 		{page, "./core/store/..., cryptoserve/core/store, core/store.DB.Put and store/put.go", ""},
 		{page, "core/cache, store/a, core/store.yaml, testdata/a", "core/cache store/a core/store.yaml testdata/a"},
-		{page, "read/write, a.yaml, .go, /tmp/a.sh, ~/a.py, .dev/a.py, https://example.org/a.go, cluster/1/a.sh", ""},
+		{page, "read/write, a.yaml, .go, /tmp/a.sh, ~/a.py, .dev/a.py, https://example.org/a.go, softhsm/SoftHSMv2/a.sh", ""},
 		{page, "Testing TestPut, TestPut/empty, store.TestPut, core/store.FuzzPut and TestP*", ""},
 		{page, "TestP, core.TestPut, BenchmarkPut, TestInString", "TestP core.TestPut BenchmarkPut TestInString"},
 		{manual + "a.md", "core/store.TestPut, store.TestPut, TestPut", "store.TestPut"},
