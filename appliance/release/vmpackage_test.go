@@ -32,8 +32,13 @@ func TestVMAptHooks(t *testing.T) {
 	const prepare = `debian=srv/cryptoserve/cryptoserve-vm-debian
 		index=var/lib/apt/lists/_var_lib_cryptoserve-vm_debian_._InRelease
 		mkdir -p $debian var/lib/{cryptoserve-vm,apt/lists} proc/1 run
-		touch $debian/InRelease $index
+		touch $index
 		ln -s "boot/vmlinuz-$(uname -r)" vmlinuz
+
+		echo package | tee $debian/a.deb >$debian/b.deb
+		printf 'Filename: ./%s.deb\nSize: 8\n\n' a b >$debian/Packages
+		gzip --keep $debian/Packages
+		sha256sum $debian/Packages* | sed 's/^/ /; $a-----END PGP SIGNATURE-----' >$debian/InRelease
 
 		links() { "$SCRIPTS/link-repository.sh" .; test "$(readlink var/lib/cryptoserve-vm/debian)" = "$1"; }
 		process() { echo "$1" >proc/1/comm; echo "0-1 r-xp 0 0:0 1   $2" >proc/1/maps; }
@@ -44,6 +49,11 @@ func TestVMAptHooks(t *testing.T) {
 		"second repository":  `links /$debian; test ! -e $index`,
 		"removed repository": `links /$debian; rm -r $debian; links /srv/cryptoserve`,
 		"empty repository":   `rm $debian/InRelease; links /srv/cryptoserve`,
+		"missing index":      `rm $debian/Packages; links /srv/cryptoserve`,
+		"truncated index":    `truncate --size=-1 $debian/Packages.gz; links /srv/cryptoserve`,
+		"truncated release":  `truncate --size=-9 $debian/InRelease; links /srv/cryptoserve`,
+		"missing package":    `rm $debian/b.deb; links /srv/cryptoserve`,
+		"truncated package":  `truncate --size=-1 $debian/a.deb; links /srv/cryptoserve`,
 		"nothing replaced":   `process sshd /usr/lib/libc.so.6; notices 0`,
 		"new kernel":         `ln -sf boot/vmlinuz-99 vmlinuz; notices 1`,
 		"replaced library":   `process cryptoserved '/usr/lib/libc.so.6 (deleted)'; notices 1`,

@@ -33,7 +33,6 @@ func (m *machine) checkHost() {
 		test "$(df --block-size=1G --output=size / | tail -n 1)" -gt 10
 		test "$(stat -c %a /run/cryptoserve.issue)" = 600
 		test "$(ss -Hltn | awk '$4 !~ /^127\./ { sub(/.*:/, "", $4); print $4 }' | sort -u | xargs)" = '22 8443 8444'
-		test "$(cd /etc/ssh; echo ssh_host_*_key)" = 'ssh_host_ecdsa_key ssh_host_ed25519_key'
 		test "$(sshd -T | grep -cxE '(password|kbdinteractive)authentication no')" = 2
 		test -z "$(dpkg --verify cryptoserve-vm)"
 		systemctl is-active systemd-timesyncd

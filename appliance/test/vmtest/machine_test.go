@@ -124,7 +124,11 @@ func (m *machine) await(attempt func() error) {
 		if failure := bootFailure.FindString(m.qemu.Output.String()); failure != "" {
 			m.check(fmt.Errorf("%w\nafter %s", err, plainText(failure)))
 		}
-		if m.qemu.Exited() || time.Now().After(deadline) {
+		if m.qemu.Exited() {
+			m.check(err)
+		}
+		if time.Now().After(deadline) {
+			m.screenshot("Timeout") // systemd reports its failures on the screen
 			m.check(err)
 		}
 		time.Sleep(500 * time.Millisecond)

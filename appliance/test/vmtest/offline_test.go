@@ -5,6 +5,7 @@ package vmtest
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -98,8 +99,9 @@ func (m *machine) patch() {
 	}
 
 	newKernel := m.root("readlink /vmlinuz") != "boot/vmlinuz-"+m.root("uname -r")
-	if newKernel && !strings.Contains(output, rebootNotice) {
-		m.t.Errorf("want %q after a kernel update, got:\n%s", rebootNotice, output)
+	needsReboot := newKernel || slices.Contains(outdated, "libc6")
+	if needsReboot && !strings.Contains(output, rebootNotice) {
+		m.t.Errorf("want %q after an update of the kernel or the C library, got:\n%s", rebootNotice, output)
 	}
 }
 
@@ -119,7 +121,7 @@ func (m *machine) resetPassword(kernelLine int) {
 	m.awaitConsole(regexp.MustCompile(bootMenu))
 	m.press("e")
 	m.awaitScreen(regexp.MustCompile("setparams"))
-	// The BIOS would drop keys that arrive this fast.
+	// These keys go to the serial port, because the BIOS would drop so many from the keyboard.
 	m.answerConsole("setparams", strings.Repeat(ctrlN, kernelLine)+ctrlE+" "+blocks[0]+ctrlX)
 
 	for command := range strings.Lines(blocks[1]) {

@@ -5,6 +5,7 @@ package vmtest
 import (
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -118,7 +119,8 @@ func (m *machine) screenshot(title string) {
 	}
 
 	m.pictures++
-	name := fmt.Sprintf("vm-%02d-%s.png", m.pictures, strings.ReplaceAll(strings.ToLower(title), " ", "-"))
+	slug := strings.ReplaceAll(strings.ToLower(title), " ", "-")
+	name := fmt.Sprintf("vm-%s-%s-%02d-%s.png", path.Base(m.t.Name()), m.name, m.pictures, slug)
 
 	m.check(os.MkdirAll(*pictures, 0o755))
 	m.monitor("screendump", object{"filename": filepath.Join(*pictures, name), "format": "png"})

@@ -13,7 +13,9 @@ import (
 // returns the script's output.
 func (m *machine) upgrade(script string) string {
 	m.t.Helper()
-	const settings = `sha256sum /etc/{hostname,hosts,fstab,nsswitch.conf} /etc/netplan/* /etc/ssh/ssh_host_*
+
+	// An update of Debian's openssh-server adds an RSA host key, which clients that know another key ignore.
+	const settings = `sha256sum /etc/{hostname,hosts,fstab,nsswitch.conf} /etc/netplan/* /etc/ssh/ssh_host_{ecdsa,ed25519}_*
 		ip -4 -brief address`
 
 	// A full initramfs takes too long under emulation, and the running kernel needs no new one.
@@ -74,9 +76,10 @@ func testPreviousRelease(t *testing.T) {
 	m.step("upgrade with apt")
 	m.root("tar --extract --directory /srv/cryptoserve --file " + repository)
 	commands := m.manual("Upgrade")[0]
+	lacksSource := m.root("find /etc/apt/sources.list.d -name cryptoserve-vm.list") == ""
 
 	output := m.upgrade(commands + "\napt-get install --no-install-recommends cryptoserve-vm")
-	if !strings.Contains(output, "repeat 'apt-get update'") {
+	if lacksSource && !strings.Contains(output, "repeat 'apt-get update'") {
 		t.Errorf("want a request to repeat the commands, got:\n%s", output)
 	}
 

@@ -58,6 +58,7 @@ func testNewMachines(t *testing.T) {
 	record := first.setUp(firstAccess, firstAccess.defaults())
 	first.checkHost()
 	first.checkAgent()
+	first.expect(`test "$(cd /etc/ssh; echo ssh_host_*_key)" = 'ssh_host_ecdsa_key ssh_host_ed25519_key'`)
 
 	first.step("upgrade with apt")
 	first.upgradeStaticFiles()

@@ -51,15 +51,14 @@ gzip -9nk Packages
 
 installed() { dpkg-query --admindir="$tree/var/lib/dpkg" --show --showformat="$1"; }
 
-# shellcheck disable=SC2016 # these are dpkg's fields
-{
-	missing=$(comm -23 <(installed '${Package}\n' | sort) <(sed -n 's/^Package: //p' Packages | sort))
-	[ -z "$missing" ] || fail "mmdebstrap did not keep these packages: $missing"
+# shellcheck disable=SC2016 # a field of dpkg
+missing=$(comm -23 <(installed '${Package}\n' | sort) <(sed -n 's/^Package: //p' Packages | sort))
+[ -z "$missing" ] || fail "mmdebstrap did not keep these packages: $missing"
 
-	# A package can also contain code from other sources, as the signed kernel does.
-	installed '${source:Package} ${source:Version},${Built-Using},${Static-Built-Using}\n' |
-		tr , '\n' | tr -d '(=)' | awk 'NF { print $1, $2 }' | sort -u >source-packages.txt
-}
+# A package can also contain code from other sources, as the signed kernel does.
+# shellcheck disable=SC2016 # fields of dpkg
+installed '${source:Package} ${source:Version},${Built-Using},${Static-Built-Using}\n' |
+	tr , '\n' | tr -d '(=)' | awk 'NF { print $1, $2 }' | sort -u >source-packages.txt
 
 option=APT::FTPArchive::Release
 apt-ftparchive -o $option::Origin=CryptoServe -o "$option::Label=CryptoServe Debian packages" \

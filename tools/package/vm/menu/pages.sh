@@ -107,10 +107,10 @@ administrator_page() {
 
 	text="SSH accepts only keys. Enter a public key to add, or leave it empty."
 	text+="\n\nTo avoid typing a key, put it on a web server and leave this empty. Then log in here as $account,"
-	text+=" fetch it, and compare its fingerprint:\n"
-	text+="\n  mkdir -p ~/.ssh"
-	text+="\n  curl -f https://SERVER/key.pub >>~/.ssh/authorized_keys"
-	text+="\n  ssh-keygen -lf ~/.ssh/authorized_keys"
+	text+=" fetch it, and add it only if its fingerprint is right:\n"
+	text+="\n  curl -fO http://SERVER/key.pub"
+	text+="\n  ssh-keygen -lf key.pub"
+	text+="\n  mkdir -p .ssh; cat key.pub >>.ssh/authorized_keys"
 	key=$(ask inputbox 'SSH public key' "$text" '' check_ssh_key) || return
 
 	text="User: $account\nNew SSH key: $(key_fingerprint "$key" || echo none)"
