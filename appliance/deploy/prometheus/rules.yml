@@ -180,7 +180,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Writes cannot be committed"
-          description: "Encryption and decryption continue, but key rotation, revocation and login fail."
+          description: "Key rotation, revocation and login fail. In a cluster, encryption and decryption stop after 15 seconds."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenowrites
       - alert: CryptoServeNoMajority
         expr: cryptoserve_finding{code="no-majority"} == 1
