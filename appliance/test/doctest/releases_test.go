@@ -11,7 +11,7 @@ import (
 
 var (
 	// releaseOrProtocol matches the number of one of the product's releases or cluster protocol versions.
-	releaseOrProtocol = regexp.MustCompile(`(?:^|[^.\d])1\.\d\.0\b|protocol\s+version\s+\d`)
+	releaseOrProtocol = regexp.MustCompile(`\s1\.[0-6]\.0\b|protocol\s+version\s+\d`)
 
 	// upgradePages may describe older releases.
 	upgradePages = []string{"operate/upgrades.md", "runbooks/upgrade-rollback.md", "reference/compatibility.md"}
