@@ -285,6 +285,11 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 	for _, c := range changes {
 		replaceLegacy(txn, c.before, c.k)
 	}
+
+	// Imported key versions have no stamps, and a further import adds no master key that would have one.
+	if len(changes) > 0 && since8(txn) {
+		countWrite(txn)
+	}
 	return accepted
 }
 

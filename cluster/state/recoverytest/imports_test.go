@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/record/stamp"
 )
 
 // importUpstream imports a new key version, always of the same upstream master key.
@@ -120,6 +121,22 @@ func (c *scenario) lostPartialReimport() {
 	c.mergeUpstream(b, before, 2)
 	if t := b.view().Tenant(c.tenant); t.LegacyKey(again.KeyID) == nil || t.LegacyKey(omitted.KeyID) != nil {
 		c.failf("the destruction must spare exactly the key versions that were imported again")
+	}
+}
+
+// lostFurtherImport loses nothing but an import that adds key versions under an earlier import's master key.
+func (c *scenario) lostFurtherImport() {
+	a := c.start(newestVersion)
+	c.createTransitKey(a)
+	c.importUpstream(a)
+	b := c.promote(a, false)
+
+	further := *a.view().LegacyKeysInMemory()[0]
+	further.KeyID += "0"
+	c.mustSubmit(a, command.ImportLegacy{Tenant: c.tenant, Keys: []keys.LegacyKey{further}})
+
+	if got := c.snapshot(a).relationTo(b); got != stamp.Unseen {
+		c.failf("the backup's history is %v, want %v", got, stamp.Unseen)
 	}
 }
 

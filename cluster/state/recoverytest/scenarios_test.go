@@ -45,6 +45,7 @@ func TestRareHistories(t *testing.T) {
 		"a lost destruction applies to a copy of an upstream key":      (*scenario).lostDestructionOfCopy,
 		"a new import outlives an earlier destruction":                 (*scenario).lostReimport,
 		"a new import saves only the key versions that it names":       (*scenario).lostPartialReimport,
+		"a backup with further imported key versions is unseen":        (*scenario).lostFurtherImport,
 		"a reused name gives no access to lost imported keys":          (*scenario).importUnderReusedName,
 		"a rotation in a restore exposes no lost imported key":         (*scenario).reusedNameChangesInRestore,
 		"imported keys return with the key that takes its name back":   (*scenario).importOfLostSuccessor,
