@@ -150,7 +150,7 @@ func (s *Service) planTransitImport(
 		return ImportResult{}, nil, err
 	}
 	if len(in.Versions) == 0 {
-		return ImportResult{Created: key.Context == nil}, nil, s.checkWithoutVersions(tenant, key)
+		return ImportResult{Created: key.Context == nil}, nil, s.fips.Check(algs.KeyWrap, algs.Protect)
 	}
 
 	versions, err := s.unwrapTransitVersions(ctx, tenant, in)
@@ -219,17 +219,11 @@ func (s *Service) checkTransitTarget(tenantID string, key keyref.TransitKey, in 
 	case p.Type != in.Type || p.Derived != in.Derived || p.Convergent != in.Convergent:
 		return importConflictf("a different transit key has this name (type %s, derived %t, convergent %t); "+
 			"import the key under another name, or into another tenant", p.Type, p.Derived, p.Convergent)
+	case !transitKeyInfo(s.store.View().Tenant(tenantID), key).Imported:
+		return importConflictf("a key that was generated on the appliance has this name; delete it if no data needs it, " +
+			"or import the key under another name, or into another tenant")
 	}
 	return nil
-}
-
-// checkWithoutVersions returns an error if the import would fail whatever its key material is.
-func (s *Service) checkWithoutVersions(tenant usecase.TenantView, key keyref.TransitKey) error {
-	if key.Context != nil && !transitKeyInfo(tenant, key).Imported {
-		return importConflictf("a key that was generated on the appliance has this name; import the key under " +
-			"another name, or into another tenant")
-	}
-	return s.fips.Check(algs.KeyWrap, algs.Protect)
 }
 
 // planMissingVersions compares an import with an existing key. The command is nil if the key lacks no version.

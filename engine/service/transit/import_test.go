@@ -124,6 +124,7 @@ func TestImportedKeyStaysDeleted(t *testing.T) {
 	w.Imports(in, "{true [1] [] [] 1}")
 	deleteTransitKey(w.Fixture, "t-key")
 	namesake := w.CreateTransitKey(transit.KeySpec{Name: "t-key"}).ActiveKey()
+	w.Rejects(in, fault.Conflict, "delete it if no data needs it")
 	deleteTransitKey(w.Fixture, "t-key")
 	due := w.Store.View().Tenant(w.Tenant).Version(namesake).DestroyAt
 	w.Propose(command.DestroyVersion{Tenant: w.Tenant, Key: namesake, At: due})
