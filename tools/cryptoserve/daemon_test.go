@@ -29,6 +29,9 @@ func TestDaemonRestore(t *testing.T) { runDaemon(t, "daemonrestore") }
 // TestDaemonMigration uses a separate node because a migration examines the whole tenant, and needs the Vault API.
 func TestDaemonMigration(t *testing.T) { runDaemon(t, "daemonmigrate") }
 
+// TestDaemonTrial uses a separate node because it lowers the cluster's quotas.
+func TestDaemonTrial(t *testing.T) { runDaemon(t, "daemontrial") }
+
 // generatesRSAKeys matches the working directories of the scripts that make the node generate RSA keys. On a small host,
 // the node generates one at a time, and other slow requests could run out of time behind them. These scripts run alone.
 var generatesRSAKeys = regexp.MustCompile(`script-(foreign|legacy|objects|vault)$`)
@@ -69,6 +72,7 @@ func runDaemon(t *testing.T, scripts string) {
 			"hinted":            runHintedCommand,
 			"issue-certificate": issueForRequest,
 			"transit-backup":    writeTransitBackup,
+			"vault-api":         callVaultAPI,
 			"vault-source":      serveVaultSource,
 		},
 	})

@@ -36,10 +36,10 @@ VAULT_RATE_LIMIT, VAULT_HEADERS, VAULT_PROXY_ADDR and VAULT_DISABLE_REDIRECTS, o
 BAO_ equivalents. Apart from token renewal, it is only read. Nothing is written to disk.
 
 Repeat the command to resume it, or to add newer versions. Without --update, it overwrites
-nothing. With --update, a copy follows the server and mount that it came from: a changed
-value gets a new version number, and the old value stays recoverable. The command asks
-before it updates copies that have no recorded source. It never replaces key material,
-deletes anything, or changes what was written or deleted here.
+nothing. With --update, a copy follows the mount that it came from, which is recognized by
+its UUID: a changed value gets a new version number, and the old value stays recoverable.
+The command asks before it updates copies that have no recorded source. It never replaces
+key material, deletes anything, or changes what was written or deleted here.
 
 The report starts with what blocks the cutover; --output json lists every entry. The exit
 code is 6 if anything is not carried over. --timeout applies to each request.
@@ -88,6 +88,9 @@ type migration struct {
 	listed   map[string]destination    // the selected items of the source, by MOUNT/NAME
 	unlisted []string                  // the mounts and directories that could not be listed completely
 	local    map[destination]localItem // the items here, before the run
+	deleted  map[destination]localItem // the secrets that local omits, because they are destroyed or deleted as a whole
+
+	fullQuotas sync.Map // has the setting of each quota that is in the report
 
 	mu       sync.Mutex // guards the fields below
 	report   migrationReport
@@ -113,7 +116,10 @@ func (m *migration) run(ctx context.Context, paths, renames []string) error {
 			m.stop(err)
 		}
 		for _, name := range namespaces {
-			m.add(migrationProblem{Source: name, Problem: "is a namespace", Fix: "migrate it with VAULT_NAMESPACE"})
+			m.add(migrationProblem{
+				Source: name, Problem: "is a namespace",
+				Fix: "migrate it with VAULT_NAMESPACE, and name the mounts to copy in this run",
+			})
 		}
 	}
 
@@ -130,7 +136,10 @@ func (m *migration) run(ctx context.Context, paths, renames []string) error {
 		case mount.Type == "transit":
 			m.copyKeys(ctx, mount, items[i])
 		default:
-			m.add(migrationProblem{Source: mount.Path, Problem: "the engine " + mount.Type + " cannot be migrated"})
+			m.add(migrationProblem{
+				Source: mount.Path, Problem: "the engine " + mount.Type + " cannot be migrated",
+				Fix: "keep the source running for the clients of this mount", Kind: kindOtherEngine,
+			})
 		}
 	}
 	if m.upload != nil {

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -48,7 +51,7 @@ func fakeSource(text string) http.HandlerFunc {
 type scriptSourceKey struct{}
 
 // serveVaultSource implements `vault-source FILE...`, which starts a fakeSource. FILE.backup is a key's backup.
-// Later calls change its responses, and keep its address.
+// Later calls change its responses, and keep its address. $VAULT_ALIAS is another address of the same source.
 func serveVaultSource(ts *testscript.TestScript, _ bool, args []string) {
 	var text strings.Builder
 	for _, name := range args {
@@ -63,13 +66,36 @@ func serveVaultSource(ts *testscript.TestScript, _ bool, args []string) {
 	if current.Swap(fakeSource(text.String())) != nil {
 		return
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		current.Load().(http.HandlerFunc)(w, r)
-	}))
-	ts.Defer(server.Close)
-	ts.Setenv("VAULT_ADDR", server.URL)
+	for _, variable := range []string{"VAULT_ADDR", "VAULT_ALIAS"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			current.Load().(http.HandlerFunc)(w, r)
+		}))
+		ts.Defer(server.Close)
+		ts.Setenv(variable, server.URL)
+	}
 	ts.Setenv("VAULT_TOKEN", sourceToken)
 	ts.Setenv("VAULT_MAX_RETRIES", "0")
+}
+
+// callVaultAPI implements `vault-api TOKENFILE METHOD PATH [BODY]`, which calls the node as a Vault client.
+func callVaultAPI(ts *testscript.TestScript, neg bool, args []string) {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(ts.ReadFile(ts.Getenv("CRYPTOSERVE_CA"))))
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}}
+	defer transport.CloseIdleConnections()
+
+	address := ts.Getenv("CRYPTOSERVE_SERVER") + "/v1/" + args[2]
+	request, err := http.NewRequest(args[1], address, strings.NewReader(strings.Join(args[3:], " ")))
+	ts.Check(err)
+	request.Header.Set("X-Vault-Token", strings.TrimSpace(ts.ReadFile(args[0])))
+
+	response, err := transport.RoundTrip(request)
+	ts.Check(err)
+	_, err = io.Copy(ts.Stdout(), response.Body)
+	ts.Check(errors.Join(err, response.Body.Close()))
+	if failed := response.StatusCode >= http.StatusBadRequest; failed != neg {
+		ts.Fatalf("unexpected status %d", response.StatusCode)
+	}
 }
 
 // The current version of kv/db is deleted, and version 2 expires.

@@ -39,6 +39,7 @@ func (m *migration) inspectAppliance(ctx context.Context, mounts []sourceMount, 
 		return wholeServer || slices.ContainsFunc(mounts, func(mount sourceMount) bool { return m.copiesTo(mount, store) })
 	}
 	m.local = map[destination]localItem{}
+	m.deleted = map[destination]localItem{}
 	if selected("") {
 		if err := m.listLocalKeys(ctx); err != nil {
 			return err
@@ -82,12 +83,16 @@ func (m *migration) listLocalSecrets(ctx context.Context, store string) error {
 		return m.client.AllSecrets(ctx, store, p)
 	}
 	add := func(e wire.SecretEntry) {
+		at := destination{store, e.Path}
+		here := localItem{imported: e.Imported, source: e.Source, sourceName: e.SourceName, writtenHere: e.WrittenHere}
 		onlyValueDeleted := e.Deleted && m.stores[store].KVVersion == 1
-		if e.Removed || onlyValueDeleted || strings.HasSuffix(e.Path, "/") {
-			return
-		}
-		m.local[destination{store, e.Path}] = localItem{
-			imported: e.Imported, source: e.Source, sourceName: e.SourceName, writtenHere: e.WrittenHere,
+
+		switch {
+		case strings.HasSuffix(e.Path, "/"):
+		case e.Removed, onlyValueDeleted:
+			m.deleted[at] = here
+		default:
+			m.local[at] = here
 		}
 	}
 
@@ -127,6 +132,7 @@ func (m *migration) reportLocalOnly(ctx context.Context, mounts []sourceMount, w
 		compared[to] = true
 	}
 
+	servers := m.serverIDs(mounts)
 	for at, here := range m.local {
 		if ctx.Err() != nil {
 			return
@@ -135,21 +141,37 @@ func (m *migration) reportLocalOnly(ctx context.Context, mounts []sourceMount, w
 			continue
 		}
 
-		path, fromThisServer := m.recordedMount(here.source)
-		if !fromThisServer {
-			m.reportUnattributed(ctx, mounts, at)
-			continue
-		}
+		recorded := parseMountID(here.source)
+		isOrigin := func(mount sourceMount) bool { return m.source.mountID(mount).match(recorded) == sameMount }
+		hasItsPath := func(mount sourceMount) bool { return mount.name() == recorded.name }
+		fromUnlistedMount := servers[recorded.server()] && !slices.ContainsFunc(mounts, hasItsPath)
 
-		item := &migrationItem{m: m, source: path + here.sourceName}
-		mounted := func(mount sourceMount) bool { return mount.Path == path }
-		i := slices.IndexFunc(mounts, func(mount sourceMount) bool { return mounted(mount) && m.covers(mount, item.source) })
-		if i >= 0 {
-			m.checkRemoval(ctx, item, mounts[i], at)
-		} else if wholeServer && !slices.ContainsFunc(mounts, mounted) {
-			m.checkMountRemoval(ctx, item, path, at)
+		switch {
+		case m.checkCopy(ctx, mounts, at, recorded):
+		case slices.ContainsFunc(mounts, isOrigin): // but outside the selected part
+		case !fromUnlistedMount:
+			m.reportUnattributed(ctx, mounts, at)
+		case wholeServer:
+			path := recorded.name + "/"
+			m.checkMountRemoval(ctx, &migrationItem{m: m, source: path + here.sourceName}, path, at)
 		}
 	}
+}
+
+// checkCopy calls checkRemoval and returns true if a copy's original is, or may be, in the selected part of a mount.
+func (m *migration) checkCopy(ctx context.Context, mounts []sourceMount, at destination, recorded mountID) bool {
+	for _, mount := range mounts {
+		match := m.source.mountID(mount).match(recorded)
+		item := &migrationItem{m: m, source: mount.Path + m.local[at].sourceName}
+		item.undecided = match == undecidedMount && m.copiesTo(mount, at.store)
+
+		mayBeOrigin := match == sameMount || item.undecided
+		if mayBeOrigin && m.covers(mount, item.source) {
+			m.checkRemoval(ctx, item, mount, at)
+			return true
+		}
+	}
+	return false
 }
 
 // covers reports whether MOUNT/NAME is beneath the selected part of a mount, in a completely listed directory.
@@ -160,7 +182,7 @@ func (m *migration) covers(mount sourceMount, source string) bool {
 	return selected && !slices.ContainsFunc(m.unlisted, contains)
 }
 
-// reportUnattributed reports an item that is not recorded as a copy from this server, if a listed path maps to it.
+// reportUnattributed reports an item that is not recorded as a copy from these mounts, if a listed path maps to it.
 func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount, at destination) {
 	for _, mount := range mounts {
 		item := &migrationItem{m: m, source: m.undoRename(mount.Path + at.name)}
@@ -233,6 +255,8 @@ func (m *migration) checkUnknownOrigin(ctx context.Context, item *migrationItem,
 	err := m.source.findItem(ctx, mount, strings.TrimPrefix(item.source, mount.Path))
 	_, listed := m.listed[item.source] // and copied under another name
 	switch {
+	case missingAtSource(err) && m.local[at].imported:
+		m.reportRemoved(item, at)
 	case missingAtSource(err):
 		item.report(kindOnlyHere, "exists only here", "if the source has removed it: "+removalCommand(at))
 	case listed, sourceStatus(err) != 0:
@@ -254,13 +278,25 @@ func (m *migration) reportRemoved(item *migrationItem, at destination) {
 	case here.writtenHere:
 		item.report(kindOnlyHere, "removed at the source, but written here since the copy", "")
 	case here.lacksSource():
-		item.report(kindRemoved, "imported here, but not at this source", "if it came from there: "+removalCommand(at))
+		item.report(kindRemoved, "imported here, but not at this source", undecidedAdvice(at))
+	case item.undecided:
+		item.report(kindRemoved, "not at this source, but copied from "+here.source+", which may be the same mount",
+			undecidedAdvice(at))
 	case at.isKey():
 		item.report(kindRemoved, "removed at the source, but still usable here; disable it, and destroy its versions "+
 			"when no data needs them", removalCommand(at))
 	default:
 		item.report(kindRemoved, "removed at the source, but still stored here", removalCommand(at))
 	}
+}
+
+// undecidedAdvice returns the fix for a copy that the source has either removed or never had.
+func undecidedAdvice(at destination) string {
+	separate := "give this mount its own store with --rename"
+	if at.isKey() {
+		separate = "name each key to copy as MOUNT/KEY"
+	}
+	return "if it came from another server, " + separate + "; otherwise: " + removalCommand(at)
 }
 
 func removalCommand(at destination) string {

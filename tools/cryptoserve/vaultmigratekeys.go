@@ -17,7 +17,10 @@ func (m *migration) copyKeys(ctx context.Context, mount sourceMount, keys []sour
 			return
 		}
 		item := &migrationItem{m: m, source: mount.Path + key.name}
-		item.ok(m.copyKey(ctx, item, mount, key.name, key.target))
+		err := m.copyKey(ctx, item, mount, key.name, key.target)
+		if !m.reportGeneratedKey(item, mount, key.target, err) {
+			item.ok(err)
+		}
 		item.count(&m.report.Keys)
 	}
 }
@@ -55,7 +58,7 @@ func (m *migration) copyKey(ctx context.Context, item *migrationItem, mount sour
 			"encrypt any such data again without it")
 	}
 
-	f := backupFile{source: m.sourceID(mount), sourceName: name}
+	f := backupFile{source: m.sourceFor(mount, destination{name: target}), sourceName: name}
 	_, f.exists = m.local[destination{name: target}]
 	if !described.Exportable || !described.AllowBackup {
 		f.key = &transitbackup.Key{Name: target, Type: described.Type, Derived: described.Derived, Convergent: described.Convergent}
@@ -84,10 +87,6 @@ func (m *migration) adviseExport(ctx context.Context, item *migrationItem, f bac
 		item.problem("the name "+entity.NameRule, "choose another name with --rename")
 		return nil
 	}
-	if f.exists { // a key that has never been exported cannot be its original
-		item.problem("a different key has this name here, and is never replaced", "choose another name with --rename")
-		return nil
-	}
 
 	if err := m.openUpload(ctx); err != nil {
 		return err
@@ -96,6 +95,10 @@ func (m *migration) adviseExport(ctx context.Context, item *migrationItem, f bac
 	unchecked := m.fields.unsupported.Load() && concernsOneItem(err) // release 1.4.0 requires the key material
 	if err != nil && !unchecked {
 		return err
+	}
+	if f.exists { // a key that has never been exported cannot be its original
+		item.problem("a different key has this name here, and is never replaced", "choose another name with --rename")
+		return nil
 	}
 
 	text := "the key lacks an export flag; once set, the flags cannot be cleared"

@@ -218,18 +218,18 @@ func (s *storeCopy) send(ctx context.Context, item *migrationItem, request wire.
 		defer clear(request.Version.Value)
 	}
 
+	to := destination{s.store, request.Path}
 	request.Recreate = s.recreate
 	request.Update = s.update
 	request.Adopt = s.adopt
-	request.Source = s.sourceID(s.mount)
+	request.Source = s.sourceFor(s.mount, to)
 	request.SourceName = recordedName(strings.TrimPrefix(item.source, s.mount.Path))
 
 	result, err := s.post(ctx, request, s.report.DryRun)
 	if err != nil {
-		return err
+		return s.adviseRevival(ctx, item, &request, err)
 	}
 
-	to := destination{s.store, request.Path}
 	_, existed := s.local[to]
 	item.record(result.Changed, existed)
 	item.offset = max(item.offset, result.VersionOffset)

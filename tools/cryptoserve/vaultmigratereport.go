@@ -63,6 +63,7 @@ const (
 	kindDeletedVersion problemKind = "deleted-version"
 	kindPrunedVersion  problemKind = "pruned-version"
 	kindOlderVersions  problemKind = "older-versions"
+	kindOtherEngine    problemKind = "other-engine"
 	kindReplaced       problemKind = "replaced"
 	kindOnlyHere       problemKind = "only-here"
 	kindVersionLimit   problemKind = "version-limit"
@@ -72,6 +73,7 @@ const (
 // minorKinds holds the kinds that do not block the cutover.
 var minorKinds = map[problemKind]struct{ note, summarized bool }{
 	kindRenumbered:     {},
+	kindOtherEngine:    {},
 	kindDeletedVersion: {summarized: true},
 	kindPrunedVersion:  {summarized: true},
 	kindOlderVersions:  {summarized: true},
@@ -101,6 +103,8 @@ type migrationItem struct {
 	changed bool
 	updated bool
 	failed  bool
+	// undecided means that the item is an earlier copy that may be from another server's mount of the same name.
+	undecided bool
 
 	// offset is added to the source's version numbers to get the numbers here.
 	offset      uint32
@@ -152,6 +156,8 @@ func (i *migrationItem) ok(err error, versions ...uint32) bool {
 		i.differs(kind, conflict.Detail, fix)
 	case unsupported:
 		i.problem(backup.Problem, backup.Hint)
+	case i.m.reportQuota(err):
+		i.failed = true
 	case atSource || concernsOneItem(err) || errors.Is(err, errNotVerified):
 		i.problem(err.Error(), "", versions...)
 	default:
@@ -268,13 +274,13 @@ func (r *migrationReport) write(w io.Writer) error {
 	}
 	lines := slices.Concat(
 		reportSection("Resolve before the cutover", r.Problems[:blocking]),
-		reportSection("Differences in version history", r.Problems[blocking:]),
+		reportSection("Other differences from the source", r.Problems[blocking:]),
 		reportSection("Notes", r.Notes),
 	)
 
-	onlyHistoryDiffers := blocking == 0 && len(r.Problems) > 0
+	noneBlocks := blocking == 0 && len(r.Problems) > 0
 	finished := r.Stopped == "" && !r.DryRun
-	if onlyHistoryDiffers && finished {
+	if noneBlocks && finished {
 		lines = append(lines, "none of these entries blocks the cutover")
 	}
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,34 +13,6 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 )
-
-// sourceID returns the source that is recorded with the copies from a mount. The server compares it exactly, so its
-// format must never change.
-func (m *migration) sourceID(mount sourceMount) string {
-	return m.sourcePrefix() + escapePath(mount.name())
-}
-
-// sourcePrefix returns the part of sourceID that names the server and the namespace.
-func (m *migration) sourcePrefix() string {
-	address := m.source.address
-	defaultPort := map[string]string{"http": ":80", "https": ":443"}[address.Scheme]
-	host := strings.TrimSuffix(strings.ToLower(address.Host), defaultPort)
-	server := url.URL{Scheme: address.Scheme, Host: host, Path: address.Path}
-
-	prefix := server.String()
-	namespace := strings.Trim(m.source.header.Get("X-Vault-Namespace"), "/")
-	if namespace != "" && namespace != "root" {
-		prefix += " namespace " + escapePath(namespace)
-	}
-	return prefix + " mount "
-}
-
-// recordedMount returns the mount of a recorded source, with a final slash, if it is on this run's server.
-func (m *migration) recordedMount(source string) (string, bool) {
-	escaped, ok := strings.CutPrefix(source, m.sourcePrefix())
-	name, err := url.PathUnescape(escaped)
-	return name + "/", ok && err == nil
-}
 
 // recordedName returns the name that is recorded for a path of the source.
 func recordedName(path string) string {
@@ -89,7 +62,7 @@ func (m *migration) askToAdopt(ctx context.Context) error {
 
 	slices.Sort(copies)
 	m.app.note("%d earlier copies have no recorded source. Confirm only if they came from %s, which then updates them:",
-		len(copies), strings.TrimSuffix(m.sourcePrefix(), " mount "))
+		len(copies), m.source.serverID().address)
 	for _, line := range copies {
 		m.app.note("  %s", stripControlChars(line))
 	}
@@ -100,7 +73,10 @@ func (m *migration) askToAdopt(ctx context.Context) error {
 }
 
 // importConflict is a difference between a copy and its source that the server has left in place.
-type importConflict wire.ImportConflict
+type importConflict struct {
+	wire.ImportConflict
+	fix string // if set, it replaces the general advice for a copy that was changed here
+}
 
 func (c *importConflict) Error() string { return c.Detail }
 
@@ -112,9 +88,9 @@ func (c *importConflict) advice() (problemKind, string) {
 	case wire.ImportNoSource:
 		return kindNoSource, "if the copy came from this source, repeat the command with --update --yes"
 	case wire.ImportOtherSource:
-		return kindDiffers, "use the recorded address and mount, or choose another name with --rename"
+		return kindDiffers, "use the recorded source, or choose another name with --rename"
 	default:
-		return kindDiffers, "keep what is here, or copy the source under another name with --rename"
+		return kindDiffers, cmp.Or(c.fix, "keep what is here, or copy the source under another name with --rename")
 	}
 }
 
@@ -123,5 +99,5 @@ func conflictError(c *wire.ImportConflict) error {
 	if c == nil {
 		return nil
 	}
-	return (*importConflict)(c)
+	return &importConflict{ImportConflict: *c}
 }

@@ -23,26 +23,82 @@ func TestMigrationToAnOlderServer(t *testing.T) {
 
 // Copies store these texts, so another format would end their updates.
 func TestMigrationSourceID(t *testing.T) {
-	for _, c := range []struct{ address, namespace, mount, want string }{
-		{"https://user:password@Vault.example:443", "root", "kv/", "https://vault.example mount kv"},
-		{"http://vault.example:8200/x", "/team/", "a b/c/", "http://vault.example:8200/x namespace team mount a%20b/c"},
+	for _, c := range []struct{ address, namespace, mount, uuid, want string }{
+		{"https://user:password@Vault.example:443", "root", "kv/", "", "https://vault.example mount kv"},
+		{"http://vault.example:8200/x", "/team/", "a b/c/", "", "http://vault.example:8200/x namespace team mount a%20b/c"},
+		{"https://vault.example", "uuid", "mount/", "1 2", "https://vault.example namespace uuid uuid 1%202 mount mount"},
 	} {
 		address, err := url.Parse(c.address)
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := &migration{source: &vaultSource{address: address, header: http.Header{"X-Vault-Namespace": {c.namespace}}}}
+		source := &vaultSource{address: address, header: http.Header{"X-Vault-Namespace": {c.namespace}}}
 
-		if got := m.sourceID(sourceMount{Path: c.mount}); got != c.want {
+		id := source.mountID(sourceMount{Path: c.mount, UUID: c.uuid})
+		if got := id.String(); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
-		if got, ok := m.recordedMount(c.want); !ok || got != c.mount {
-			t.Errorf("got the mount %q, want %q", got, c.mount)
-		}
-		if _, ok := m.recordedMount("https://vault.example namespace other mount kv"); ok {
-			t.Errorf("%s claims the copies of another namespace", c.address)
+		if got := parseMountID(c.want); got != id {
+			t.Errorf("got %#v, want %#v", got, id)
 		}
 	}
+}
+
+// The source has no secret and no key, and is at https://source.invalid.
+func TestMigrationAttributesCopiesByUUID(t *testing.T) {
+	const (
+		removed   = "blocks: removed at the source"
+		undecided = "blocks: not at this source, but copied from"
+		note      = "note: exists only here"
+	)
+
+	for _, c := range []struct{ recorded, uuid, want string }{
+		{"https://source.invalid uuid 1 mount m", "1", removed},
+		{"https://alias.invalid uuid 1 mount m", "1", removed},
+		{"https://alias.invalid uuid 1 mount moved", "1", removed},
+		{"https://source.invalid mount m", "1", removed},
+		{"https://source.invalid uuid 1 mount m", "", removed},
+		{"https://alias.invalid mount m", "1", undecided},
+		{"https://alias.invalid uuid 1 mount m", "", undecided},
+		{"", "1", "blocks: imported here, but not at this source"},
+		{"https://alias.invalid uuid 2 mount m", "1", note},
+		{"https://source.invalid uuid 2 mount m", "1", note},
+		{"https://source.invalid namespace other mount m", "1", note},
+		{"https://alias.invalid mount other", "1", note},
+		{"another client's text", "1", note},
+	} {
+		for store, engine := range map[string]string{"m": "kv", "": "transit"} {
+			m := &migration{stopped: t.Context().Err, stop: func(err error) { t.Error(err) }}
+			m.local = map[destination]localItem{{store, "a"}: {imported: true, source: c.recorded, sourceName: "a"}}
+			m.source = openFakeSource(t, "")
+
+			m.reportLocalOnly(t.Context(), []sourceMount{{Path: "m/", Type: engine, UUID: c.uuid}}, false)
+
+			var got []string
+			for _, p := range append(m.report.Problems, m.report.Notes...) {
+				got = append(got, map[bool]string{true: "blocks: ", false: "note: "}[p.Blocking]+p.Problem)
+			}
+			if len(got) != 1 || !strings.HasPrefix(got[0], c.want) {
+				t.Errorf("%s copy from %q, mount with UUID %q: got %q, want %q", engine, c.recorded, c.uuid, got, c.want)
+			}
+		}
+	}
+}
+
+func openFakeSource(t *testing.T, text string) *vaultSource {
+	t.Helper()
+	return openMemorySource(t, func(r *http.Request, _ http.Header) (int, string) {
+		w := httptest.NewRecorder()
+		fakeSource(text)(w, r)
+		return w.Code, w.Body.String()
+	})
+}
+
+func TestMigrationOfAnotherEngineBlocksNothing(t *testing.T) {
+	b := newMigrationBench(t, fakeSource(`sys/mounts {"pki/":{"type":"pki"}}`))
+
+	b.run(t, exitIncomplete, "pki/: the engine pki cannot be migrated")
+	b.run(t, exitIncomplete, "none of these entries blocks the cutover")
 }
 
 func TestMigrationReportStartsWithBlockers(t *testing.T) {
@@ -103,11 +159,7 @@ func TestMigrationConfirmsEachRemoval(t *testing.T) {
 			m.local = map[destination]localItem{
 				{c.store, "a"}: {imported: true, source: c.source, sourceName: recordedName(c.name)},
 			}
-			m.source = openMemorySource(t, func(r *http.Request, _ http.Header) (int, string) {
-				w := httptest.NewRecorder()
-				fakeSource(uri+" "+response)(w, r)
-				return w.Code, w.Body.String()
-			})
+			m.source = openFakeSource(t, uri+" "+response)
 
 			m.reportLocalOnly(t.Context(), mounts, true)
 

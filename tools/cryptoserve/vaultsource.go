@@ -176,6 +176,7 @@ func (s *vaultSource) withHint(err error, hint string) error {
 type sourceMount struct {
 	Path    string // ends with a slash
 	Type    string
+	UUID    string // empty if the source does not reveal it
 	Options struct{ Version string }
 	// only is the selected directory or key, with a final slash. It is empty for the whole mount.
 	only string
