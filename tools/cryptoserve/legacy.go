@@ -59,7 +59,8 @@ into the HSM as cs-legacy-N. The command prints N; use --master-number N to add 
 later.
 
 --keys takes full exports of the "keys" and "pqc_keys" database tables, as JSON or as CSV
-with a header row. Binary values are hex or base64. These columns are required:
+with a header row, separated by commas, semicolons or tabs. Binary values are hex or base64.
+These columns are required:
 
   keys      id, context, tenant_id, version
   pqc_keys  id, context, algorithm, private_key_nonce, encrypted_private_key

@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/csv"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -100,38 +99,22 @@ func (r *rowReader) row(ctx context.Context, values map[string]string) error {
 }
 
 func (r *rowReader) csv(ctx context.Context, in *bufio.Reader) error {
-	lines := csv.NewReader(in)
-	lines.ReuseRecord = true
-	if head, err := in.Peek(1 << 10); err == nil || errors.Is(err, io.EOF) || errors.Is(err, bufio.ErrBufferFull) {
-		line, _, _ := strings.Cut(string(head), "\n")
-		if strings.Count(line, ";") > strings.Count(line, ",") {
-			lines.Comma = ';' // used by spreadsheets in locales with a decimal comma
-		}
-	}
-	first, err := lines.Read()
-	if err != nil {
-		return err
-	}
-	columns := make([]string, len(first))
-	for i, name := range first {
-		columns[i] = strings.ToLower(strings.TrimSpace(name))
-	}
-	for {
-		line, err := lines.Read()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+	for values, err := range csvRows(in) {
 		if err != nil {
 			return err
 		}
-		values := make(map[string]string, len(columns))
-		for i, name := range columns {
-			values[name] = strings.Clone(line[i])
+
+		_, hasID := values["id"]
+		_, hasKeyID := values["key_id"]
+		if !hasID && !hasKeyID {
+			return errors.New("the first line must name the columns, including id; remove any lines above the header")
 		}
+
 		if err := r.row(ctx, values); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // json reads rows from JSON input. Every object that has at least one scalar field counts as a row, at any depth.
