@@ -70,9 +70,6 @@ func (s *Service) latestIn(ctx context.Context, dest *BackupTarget) (string, err
 // is unreadable or hidden by an S3 delete marker.
 func (s *Service) newestBackup(ctx context.Context) (dest *BackupTarget, id string, err error) {
 	targets := s.BackupTargets()
-	if len(targets) == 0 {
-		return nil, "", errNoBackupTarget
-	}
 	keys, err := s.backupKeys(ctx)
 	if err != nil {
 		return nil, "", err

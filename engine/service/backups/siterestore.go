@@ -31,6 +31,8 @@ func (s *Service) ReadSiteBackup(ctx context.Context, id string, dest *BackupTar
 	named := id != ""
 	switch {
 	case dest != nil:
+	case len(s.BackupTargets()) == 0: // there is no cluster whose settings could name one
+		err = errNoBackupTarget
 	case id == "":
 		dest, id, err = s.newestBackup(ctx)
 	default:

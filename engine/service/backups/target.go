@@ -22,6 +22,9 @@ type BackupTarget struct {
 var errNoBackupTarget = fault.New(fault.Unavailable, opBackup,
 	"this node has no backup target; set backup.targets in its configuration and reload it")
 
+var errTargetsUnopened = fault.New(fault.Unavailable, opBackup, "this node has no open backup target, and has not "+
+	"applied the cluster settings; retry, and see 'cryptoserve cluster settings show' if this persists")
+
 var errNoBackup = fault.New(fault.NotFound, opBackup,
 	"backup not found in this node's targets or in the backup directories of reachable nodes")
 
@@ -50,12 +53,20 @@ func (s *Service) BackupDirectory(name string) string {
 	return ""
 }
 
+// noTargetError explains why BackupTargets is empty.
+func (s *Service) noTargetError() error {
+	if s.targetsPending() {
+		return errTargetsUnopened
+	}
+	return errNoBackupTarget
+}
+
 // target returns the backup target with the given name. If name is empty, it returns the only configured target or, if
 // there are several, the target of the backup schedule.
 func (s *Service) target(name string) (*BackupTarget, error) {
 	targets := s.BackupTargets()
 	if s.config.Archive == nil || len(targets) == 0 {
-		return nil, errNoBackupTarget
+		return nil, s.noTargetError()
 	}
 	if name == "" {
 		schedule := s.nodes.BackupSchedule()
@@ -118,7 +129,7 @@ func (s *Service) Locate(ctx context.Context, id, target string) (*BackupTarget,
 	case failed != nil:
 		return nil, StorageFault(failed)
 	case len(places) == 0:
-		return nil, errNoBackupTarget
+		return nil, s.noTargetError()
 	}
 	return nil, errNoBackup
 }
@@ -142,7 +153,7 @@ func (s *Service) localTarget(dest *BackupTarget) (*BackupTarget, error) {
 	}
 	targets := s.BackupTargets()
 	if len(targets) == 0 {
-		return nil, errNoBackupTarget
+		return nil, s.noTargetError()
 	}
 	return &targets[0], nil
 }
