@@ -14144,7 +14144,10 @@ components:
       properties:
         id: { type: string }
         kind: { type: string, x-extensible-enum: [backup, rehearsal, restore] }
-        state: { type: string, x-extensible-enum: [done, failed, running] }
+        state:
+          type: string
+          x-extensible-enum: [done, failed, running, requested, rejected]
+          description: A restore that needs a second approver is recorded as requested. Its approval or rejection is a later run.
         backup: { type: string }
         target: { type: string }
         node: { type: string }
@@ -14153,7 +14156,7 @@ components:
         bytes: { type: integer, minimum: 0 }
         index: { type: integer, minimum: 0 }
         scheduled: { type: boolean }
-        reason: { type: string, description: Why the run failed. }
+        reason: { type: string, description: Why the run failed or did not start. }
         warning: { type: string, description: "A warning, for example that no other known HSM holds the keys needed to decrypt the backup." }
         excluded_keys:
           type: array

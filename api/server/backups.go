@@ -126,6 +126,10 @@ func wireBackupRun(r *entity.BackupRun) wire.BackupRun {
 	switch {
 	case r.Pending:
 		out.State = "running"
+	case r.RejectedBy != "":
+		out.State = "rejected"
+	case r.AskedBy != "":
+		out.State = "requested"
 	case r.Failed != "":
 		out.State = "failed"
 	}

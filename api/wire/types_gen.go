@@ -4197,7 +4197,8 @@ type BackupRun struct {
 	ID string `json:"id"`
 	// One of: backup, rehearsal, restore.
 	Kind string `json:"kind"`
-	// One of: done, failed, running.
+	// A restore that needs a second approver is recorded as requested. Its approval or rejection is a later run. One
+	// of: done, failed, running, requested, rejected.
 	State  string `json:"state"`
 	Backup string `json:"backup,omitempty"`
 	Target string `json:"target"`
@@ -4208,7 +4209,7 @@ type BackupRun struct {
 	Bytes     int64  `json:"bytes"`
 	Index     uint64 `json:"index"`
 	Scheduled bool   `json:"scheduled"`
-	// Why the run failed.
+	// Why the run failed or did not start.
 	Reason string `json:"reason,omitempty"`
 	// A warning, for example that no other known HSM holds the keys needed to decrypt the backup.
 	Warning string `json:"warning,omitempty"`
