@@ -9,7 +9,7 @@ func TestJoinCommand(t *testing.T) {
 		"/mnt/bob's $HOME": ` --backup-dir '/mnt/bob'\''s $HOME'`,
 		"/mnt/a\nb":        "",
 	} {
-		if got, want := JoinCommand("CODE", dir), "cryptoserve join CODE --name NAME --hsm MODULE"+flag; got != want {
+		if got, want := JoinCommand("CODE", dir), "cryptoserve join CODE --name NAME --hsm MODULE --method METHOD"+flag; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -67,7 +67,7 @@ var clusterOperations = []*operation{
 			return outcome{sections: []section{{
 				Text: []string{"Run this command on the new node's host, with its DNS name and the path of its " +
 					"PKCS#11 module (or softhsm). The invitation code in it is single-use, " +
-					"expires " + timeCell(invited.ExpiresAt).Text + " and is shown only once."},
+					"expires " + timeCell(invited.ExpiresAt).Text + " and is shown only once.", sentence(interview.JoinMethods)},
 				Code: &code{Label: "Join command", Text: interview.JoinCommand(invited.Code, invited.BackupDir)},
 			}}}, err
 		},

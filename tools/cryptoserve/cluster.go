@@ -248,6 +248,7 @@ func (a *app) inviteNode(ctx context.Context, req wire.InviteMemberRequest) erro
 	if err == nil && a.output != outputJSON {
 		a.note("invitation %s expires at %s; on the new node, run: %s", // without the code, because scripts log this
 			stripControlChars(i.ID), stripControlChars(i.ExpiresAt), interview.JoinCommand("CODE", i.BackupDir))
+		a.note("%s", interview.JoinMethods)
 	}
 	return err
 }

@@ -63,7 +63,7 @@ func (s *site) setUp() {
 	invited := s.alice(p.step("cluster invite"))
 	codes, printed := invitationCode.FindAllString(invited, -1), s.match(`(cryptoserve join .*\n)`, invited)
 	for i, m := range s.nodes[1:] {
-		join := strings.NewReplacer("NAME", m.fqdn(), "MODULE", "softhsm").Replace(printed)
+		join := strings.NewReplacer("NAME", m.fqdn(), "MODULE", "softhsm", " --method METHOD", "").Replace(printed)
 		documented := p.step("cryptoserve join CODE", "node-2", m.name)
 		if join != documented {
 			s.t.Errorf("the invitation leads to %q, but the manual has %q", join, documented)
