@@ -214,7 +214,8 @@ neither flag is set, the algorithm is AES-256-GCM. --require-quantum-safe change
 default to a hybrid post-quantum algorithm.
 
 --allow, --allow-cipher, --allow-mode, --minimum-bits and --require-quantum-safe define
-the algorithm policy. --enforcement controls what happens when a request violates it.`,
+the algorithm policy. --enforcement controls what happens when a request violates it.
+Without any of these flags, the mode is enforce, and only --layers can add requirements.`,
 		Example: `  cryptoserve context create invoices --description "customer invoices"
   cryptoserve context create archive --require-quantum-safe --enforcement enforce
   cryptoserve context create cards --allow AES-256-GCM --minimum-bits 256 --enforcement enforce`,
@@ -251,6 +252,7 @@ the algorithm policy. --enforcement controls what happens when a request violate
 		},
 	}
 	o.register(cmd)
+	cmd.Flags().Lookup("enforcement").Usage += "; the default applies only with another policy flag"
 	cmd.Flags().StringVar(&derivation, "derivation", "", "key derivation `mode`: salted (default) or deterministic")
 	return cmd
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +17,19 @@ var (
 	errFIPSBlocked    = errors.New("not ready for FIPS mode; apply the fixes and run the check again")
 	errFIPSIncomplete = errors.New("the check found no problem, but could not be completed")
 )
+
+// enableFIPSAdvice does not lead straight to the setting, because enabling the mode unprepared locks users out.
+const enableFIPSAdvice = "before you enable FIPS mode, run 'cryptoserve fips check' and follow runbooks/enable-fips.md " +
+	"in the manual"
+
+// fipsArguments rejects any argument of the fips command, and says where the mode is changed.
+func fipsArguments(cmd *cobra.Command, args []string) error {
+	changesMode := len(args) > 0 && slices.Contains([]string{"enable", "disable", "on", "off", "set", "mode"}, args[0])
+	if changesMode {
+		return fmt.Errorf("unknown command %q; the mode is the cluster setting fips.mode; %s", args[0], enableFIPSAdvice)
+	}
+	return unknownCommand(cmd, args)
+}
 
 func (a *app) fipsCheckCommand() *cobra.Command {
 	var validatedOnly bool

@@ -42,9 +42,11 @@ Common commands:
   encrypt  Encrypt data
   decrypt  Decrypt data
   sign     Sign data
+  context  Define how data is encrypted
   key      Create and rotate keys
   secret   Manage secret stores
   app      Give an application access
+  audit    Search the audit log
   cluster  Manage nodes and settings
   backup   Create and restore backups`
 

@@ -2,7 +2,10 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -53,6 +56,24 @@ func settingsView(s wire.Settings) table {
 	}.addAll("login provider", s.Providers).addAll("allowed provider", s.AllowedProviders)
 }
 
+// settingAssignment matches an argument of 'cluster settings set'.
+var settingAssignment = regexp.MustCompile(`^[a-z_.]+=`)
+
+// settingsFileArgument accepts one optional file, and recognizes an attempt to set a single value.
+func settingsFileArgument(cmd *cobra.Command, args []string) error {
+	name := argument(args, 0)
+	if _, err := os.Stat(name); err == nil || !settingAssignment.MatchString(name) {
+		return argsValidator(cmd.Use)(cmd, args)
+	}
+
+	message := "this command takes a JSON file with the tenant's settings; an operator changes a cluster setting with " +
+		"'cryptoserve cluster settings set KEY=VALUE'"
+	if strings.HasPrefix(name, "fips.") {
+		message += "; " + enableFIPSAdvice
+	}
+	return errors.New(message)
+}
+
 func (a *app) settingsSetCommand() *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
@@ -61,6 +82,7 @@ func (a *app) settingsSetCommand() *cobra.Command {
 Start from the output of 'cryptoserve settings show --output json'. The request is
 rejected if the input's revision is out of date because the settings have changed since.`,
 		Example: "  cryptoserve settings set settings.json --reason 'two approvers from now on'",
+		Args:    settingsFileArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := a.input(cmd.Context(), args)
 			if err != nil {

@@ -208,7 +208,7 @@ func (a *app) fipsCommand() *cobra.Command {
 		Use: "fips", Short: "Show a node's FIPS status",
 		Long: `Show a node's FIPS mode, its cryptographic module, whether the module is validated, and
 which approved algorithms are implemented outside the module.`,
-		Example: "  cryptoserve fips --output json",
+		Example: "  cryptoserve fips --output json", Args: fipsArguments,
 		RunE: printResult(a, (*client.Client).FIPS, func(f wire.FIPSResponse) table {
 			return table{
 				{"mode", f.Mode}, {"validated only", f.ValidatedOnly}, {"module", cmp.Or(f.ModuleSnapshot, f.Module)},

@@ -27,6 +27,7 @@ var intents = []struct {
 	{"key", "change edit set update", []string{"key rotation", "key minimum-version"}},
 	{"key", "status", []string{"key show"}},
 	{"kmip", "add create", []string{"kmip enroll"}},
+	{"node", "add create invite join new", []string{"cluster invite", "join"}},
 	{"role", "add assign grant", []string{"user roles"}},
 	{"secret", "export put read write", nil}, // values go through the Vault-compatible API
 	{"secret", "import", []string{"vault import"}},
