@@ -40,8 +40,8 @@ var auditCategories = []choice{
 
 // advancedAuditFields are the filters in the collapsed part of the form.
 var advancedAuditFields = []field{
-	{Name: "from", Label: "From (UTC date or RFC 3339 time)", Kind: textField},
-	{Name: "to", Label: "To (exclusive)", Kind: textField},
+	{Name: "from", Label: "From (date or RFC 3339 time)", Kind: textField, LocalDate: true},
+	{Name: "to", Label: "To (exclusive)", Kind: textField, LocalDate: true},
 	{Name: "object", Label: "Object, such as key:invoices", Kind: textField},
 	{Name: "action", Label: "Action, such as key.rotate", Kind: textField},
 	{Name: "code", Label: "Error code", Kind: textField},
@@ -101,6 +101,7 @@ func (f auditFilter) query(now time.Time) wire.AuditQuery {
 }
 
 // timeParameter converts a date to the start of that day in UTC, as the CLI does. The API validates any other text.
+// With JavaScript, the browser has already converted the date of a field.LocalDate.
 func timeParameter(text string) string {
 	if day, err := time.Parse(time.DateOnly, text); err == nil {
 		return day.Format(time.RFC3339)

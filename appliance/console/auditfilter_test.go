@@ -55,6 +55,15 @@ func TestOpeningAPageIsRoutine(t *testing.T) {
 	}
 }
 
+func TestAuditDatesAreMarkedForConversion(t *testing.T) {
+	s := newProcedureSite(t)
+	text := s.open("/console/audit", nil, "Audit log")
+
+	for _, name := range []string{"from", "to"} {
+		s.find(text, `name="`+name+`"[^>]* (data-local-date)`)
+	}
+}
+
 func TestAuditFilter(t *testing.T) {
 	f := parseAuditFilter(url.Values{"range": {"1h"}, "subject": {"user_deleted"}, "result": {"denied"}, "code": {" "}, "after": {"old"}})
 	if got, want := f.query(testNow), (wire.AuditQuery{From: stamp(-time.Hour), Subject: "user_deleted", Result: "denied"}); got != want {

@@ -41,7 +41,8 @@ var holdOperations = []*operation{
 		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Lowercase letters, digits and hyphens, for example case-17."},
-				{Name: "from", Label: "From", Kind: textField, Required: true, Help: "Start of the period to preserve, for example 2026-12-24 or 2026-12-24T18:00:00Z."},
+				{Name: "from", Label: "From", Kind: textField, Required: true, Help: "Start of the period to preserve: a UTC " +
+					"date such as 2026-12-24, or a time such as 2026-12-24T18:00:00+01:00."},
 				{Name: "to", Label: "To", Kind: textField, Help: "End of the period (exclusive). Leave empty " +
 					"to include future records."},
 				reasonField(true),

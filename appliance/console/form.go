@@ -66,6 +66,7 @@ type field struct {
 	Autocomplete      string     // HTML autocomplete attribute
 	Picker            pickerSpec // set by request.picker
 	Retained          string     // the stored value of a number whose reduction deletes data
+	LocalDate         bool       // a date is in the time zone in which the page shows times
 	Invalid           bool       // the alert above the form says why
 }
 

@@ -13,6 +13,27 @@ function localTimes(root) {
   }
 }
 
+// startOfDay returns the RFC 3339 time at which a date begins in the browser's time zone. It returns other text as it is.
+function startOfDay(text) {
+  const date = text.trim();
+  const start = new Date(`${date}T00:00`);
+  if (!/^\d{4}-\d\d-\d\d$/.test(date) || Number.isNaN(start.getTime())) return text;
+
+  const offset = -start.getTimezoneOffset() * 60000;
+  const local = new Date(start.getTime() + offset).toISOString().slice(0, 19);
+  if (!local.startsWith(date)) return text; // such as February 30
+
+  const zone = new Date(Math.abs(offset)).toISOString().slice(11, 16);
+  return local + (offset < 0 ? "-" : "+") + zone;
+}
+
+// A date in a filter is in the same time zone as the rows.
+document.addEventListener("formdata", (event) => {
+  for (const input of event.target.querySelectorAll("input[data-local-date]")) {
+    event.formData.set(input.name, startOfDay(input.value));
+  }
+});
+
 // copyButtons adds a Copy button to each code block.
 function copyButtons(root) {
   for (const figure of root.querySelectorAll("figure.code")) {

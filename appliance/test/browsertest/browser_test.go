@@ -188,3 +188,12 @@ func (b *browser) setScreen(at screen, colours string) {
 		return err
 	}))
 }
+
+// setTimeZone sets the IANA time zone of the browser. An empty name restores that of the host.
+func (b *browser) setTimeZone(name string) {
+	b.t.Helper()
+	b.do("set the time zone "+name, chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
+		_, err := chromedp.Call(ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: name})
+		return err
+	}))
+}

@@ -339,6 +339,22 @@ func (w *workday) approve() {
 	b.requireText("olga")
 	b.open("/console/audit?action=approval.decide")
 	b.requireText("vera")
+	filterByLocalDate(b)
+}
+
+// filterByLocalDate checks that a date in the audit filter is in the time zone of the rows.
+func filterByLocalDate(b *browser) {
+	b.setTimeZone("Asia/Kolkata")
+	defer b.setTimeZone("")
+
+	b.open("/console/audit?action=approval.decide&from=2001-02-03")
+	b.click("Apply filters")
+	b.requireText("vera")
+
+	from, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](`new URLSearchParams(location.search).get("from")`))
+	if want := "2001-02-03T00:00:00+05:30"; err != nil || from != want {
+		b.t.Errorf("the search starts at %q (%v), want %s", from, err, want)
+	}
 }
 
 // removeFailedNode freezes a node, so that requests to it time out instead of failing immediately.

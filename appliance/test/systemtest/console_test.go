@@ -390,13 +390,14 @@ func TestConsoleAuditFilters(t *testing.T) {
 	postCreated[wire.Context](d.as("owner.token"), "/api/v1/contexts", wire.CreateContextRequest{Name: "invoices"})
 	b.open("/console/contexts", nil)
 	for query, want := range map[string][2]bool{ // whether context.create and context.list are listed
-		"":                         {true, false},
-		"?range=1h":                {true, false},
-		"?reads=yes":               {true, true},
-		"?action=context.list":     {false, true},
-		"?result=denied":           {false, false},
-		"?to=2001-01-01T00:00:00Z": {false, false},
-		"?from=2001-01-01":         {true, false},
+		"":                                  {true, false},
+		"?range=1h":                         {true, false},
+		"?reads=yes":                        {true, true},
+		"?action=context.list":              {false, true},
+		"?result=denied":                    {false, false},
+		"?to=2001-01-01T00:00:00Z":          {false, false},
+		"?from=2001-01-01T00:00:00%2B05:30": {true, false},
+		"?from=2001-01-01":                  {true, false},
 	} {
 		resp, text := b.open("/console/audit"+query, nil)
 		got := [2]bool{strings.Contains(text, `">context.create<`), strings.Contains(text, `">context.list<`)}
