@@ -63,7 +63,7 @@ func issuedTokenSections(i *wire.IssuedApplication) []section {
 var applicationOperations = []*operation{
 	{
 		name: "create-application", permission: rbac.CreateApplication, label: "Create application", title: "Create application", button: "Create application",
-		command: "cryptoserve app create NAME --grant CONTEXT --out-dir secrets", returnURL: func(string) string { return pageURL("applications") }, notice: "Application created",
+		command: "cryptoserve app create NAME --grant CONTEXT --out-dir DIR", returnURL: func(string) string { return pageURL("applications") }, notice: "Application created",
 		fields: func(v *request, _ string) ([]field, error) {
 			return []field{
 				{Name: "name", Label: "Name", Kind: textField, Required: true},

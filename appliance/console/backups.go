@@ -2,13 +2,11 @@ package console
 
 import (
 	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/sys/deadline"
@@ -158,23 +156,6 @@ func restoreFields(v *request) []field {
 	})
 }
 
-// restoreFlags returns the CLI flags that give a restore the same result as its form.
-func restoreFlags(fields []field) (flags string) {
-	values := formValues{url.Values{}}
-	for _, f := range fields {
-		values.Set(f.Name, f.Value)
-	}
-	for _, key := range values.names("keys") {
-		flags += " --use-backup-key=" + interview.ShellQuote(key)
-	}
-	for _, name := range []string{"ignore-problems", "force"} {
-		if values.checked(name) {
-			flags += " --" + name
-		}
-	}
-	return flags
-}
-
 func restoreRequest(f formValues) wire.RestoreBackupRequest {
 	req := wire.RestoreBackupRequest{
 		Force: f.checked("force"), IgnoreProblems: f.checked("ignore-problems"), Reason: f.text("reason"),
@@ -232,8 +213,9 @@ var backupOperations = []*operation{
 	},
 	{
 		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Restore backup {}", planName: "backup.restore",
-		returnURL: backupsURL, command: "cryptoserve backup restore {} --reason TEXT", notice: "Backup restored",
-		flags: restoreFlags,
+		returnURL: backupsURL, notice: "Backup restored",
+		command: "cryptoserve backup restore {} --reason TEXT\n# or, to use the backup's side of a key\n" +
+			"cryptoserve backup restore {} --reason TEXT --use-backup-key KEY",
 		fields: func(v *request, _ string) ([]field, error) {
 			return append([]field{reasonField(true)}, restoreFields(v)...), nil
 		},
@@ -257,75 +239,6 @@ var backupOperations = []*operation{
 	},
 	{
 		name: "backup-schedule", permission: rbac.SetBackupSchedule, label: "Edit schedule", title: "Edit backup schedule", button: "Save", returnURL: backupsURL,
-		command: "cryptoserve backup schedule --every 24h", notice: "The backup schedule was saved.", fields: scheduleFields, run: setSchedule,
+		command: "cryptoserve backup schedule --every INTERVAL", notice: "The backup schedule was saved.", fields: scheduleFields, run: setSchedule,
 	},
-}
-
-const (
-	minutesPerHour = 60
-	// The form's initial values if no schedule exists.
-	defaultBackupHours = 24
-	defaultBackupsKept = 24
-)
-
-func scheduleFields(v *request, _ string) ([]field, error) {
-	s, err := v.api.BackupSchedule(v.ctx)
-	if err != nil {
-		return nil, err
-	}
-	target, err := backupTargetField(v, s.Target)
-	if err != nil {
-		return nil, err
-	}
-
-	scheduled := s.Keep > 0 // a saved schedule keeps at least one backup
-	if !scheduled {
-		s.EveryMinutes, s.Keep = defaultBackupHours*minutesPerHour, defaultBackupsKept
-	}
-	number := func(name, label string, value uint32, help string) field {
-		return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(int(value)), Help: help}
-	}
-	kept := func(name, label string, value uint32, help string) field {
-		f := number(name, label, value, help)
-		if scheduled {
-			f.Retained = f.Value
-		}
-		return f
-	}
-
-	return []field{
-		number("hours", "Backup interval (hours)", s.EveryMinutes/minutesPerHour, "0 disables scheduled backups."),
-		target,
-		number("rehearse", "Restore rehearsal interval (hours)", s.RehearseMinutes/minutesPerHour, "A rehearsal tests whether the "+
-			"latest backup can be restored. 0 disables rehearsals."),
-		kept("keep", "Latest backups to keep", s.Keep, "Must be at least 1."),
-		kept("days", "Daily backups to keep", s.Days, ""),
-		kept("weeks", "Weekly backups to keep", s.Weeks, ""), kept("months", "Monthly backups to keep", s.Months, ""),
-	}, nil
-}
-
-func setSchedule(v *request, _ string, f formValues) (outcome, error) {
-	s, err := v.api.BackupSchedule(v.ctx)
-	if err != nil {
-		return outcome{}, err
-	}
-	s.Target = f.text("target")
-	for _, n := range []struct {
-		name  string
-		times uint32
-		into  *uint32
-	}{
-		{"hours", minutesPerHour, &s.EveryMinutes}, {"rehearse", minutesPerHour, &s.RehearseMinutes}, {"keep", 1, &s.Keep}, {"days", 1, &s.Days},
-		{"weeks", 1, &s.Weeks}, {"months", 1, &s.Months},
-	} {
-		value, err := f.number(n.name)
-		if err != nil {
-			return outcome{}, err
-		}
-		if uint32(value) != *n.into/n.times { //nolint:gosec // formValues.number checks the range
-			*n.into = uint32(value) * n.times //nolint:gosec // formValues.number checks the range
-		}
-	}
-	_, err = v.api.SetBackupSchedule(v.ctx, s)
-	return outcome{}, err
 }

@@ -14,7 +14,7 @@ import (
 
 var createCredentialFileOperation = &operation{
 	name: "create-credential-file", permission: rbac.AddClientKey, label: "Create credential file",
-	title: "Create a credential file for {}", command: "cryptoserve app client-key add {} --out-dir secrets",
+	title: "Create a credential file for {}", command: "cryptoserve app client-key add {} --out-dir DIR",
 	notice: "Credential file created", targetName: applicationName, returnURL: applicationURL,
 	plan: func(v *request, id string) ([]string, error) {
 		// The count is part of the plan, so reloading the result page does not add another key.

@@ -7,7 +7,7 @@
 //	browser -> Console.ServeHTTP -> view (views.go) or operation (operations.go) -> api/client -> api/server -> engine
 //
 // A view returns a page built from a small set of components (page.go), and a single template renders all pages. An
-// operation declares a form, a preview of its effects, the equivalent CLI command and the API call. Operations work
+// operation declares a form, a preview of its effects, its CLI command and the API call. Operations work
 // without JavaScript.
 //
 // DESIGN.md describes the components and the rules for new pages.

@@ -38,7 +38,7 @@ func fipsCheckPage(v *request) (*page, error) {
 			Value: checkboxValue(validatedOnly),
 		},
 	}}}}
-	cli := section{Code: &code{Label: "Equivalent CLI command", Text: "cryptoserve fips check"}}
+	cli := section{Code: exampleCommand("cryptoserve fips check")}
 	if periods[since] == 0 {
 		p.Sections = append(p.Sections, cli)
 		return p, nil

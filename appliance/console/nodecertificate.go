@@ -108,8 +108,8 @@ var nodeCertificateOperations = []*operation{
 		title: "Install a certificate on {}", button: "Check or install", targetName: nodeName,
 		plan: explanation("Clients that do not trust the certificate's root CA can no longer connect to the node, so " +
 			"update them first. That includes this browser. Under dual control, a second operator must approve."),
-		command: "cryptoserve cluster certificate check {} node.pem --root company-ca.pem\n# then, to install it\n" +
-			"cryptoserve cluster certificate install {} node.pem --root company-ca.pem",
+		command: "cryptoserve cluster certificate check {} FILE --root ROOT-FILE\n# then, to install it\n" +
+			"cryptoserve cluster certificate install {} FILE --root ROOT-FILE",
 		notice: certificateInstalled, fields: chainFields, run: installNodeCertificate, returnURL: certificatesURL,
 	},
 	{

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
-	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
@@ -42,8 +41,8 @@ type operation struct {
 	deletes func(v *request, target string, input *formValues) bool
 	// button is the text of the submit button. It defaults to label.
 	button string
-	// command is the equivalent CLI command. {} is replaced by the target's identifier, never by its display name,
-	// because a display name could match another object.
+	// command is the operation's CLI command. {} is replaced by the target's identifier, never by its display name,
+	// because a display name could match another object. Every other value is an uppercase placeholder.
 	command string
 	// targetName returns the display name of the target. If targetName is nil, the target's identifier is displayed.
 	targetName func(v *request, target string) (string, error)
@@ -67,8 +66,6 @@ type operation struct {
 	notice string
 	// arguments, if set, returns the words that replace {} in command.
 	arguments func(target string) []string
-	// flags, if set, returns what command lacks for the choices that the form already holds.
-	flags func([]field) string
 }
 
 // explanation returns an operation.plan that is the same for every target.
@@ -169,6 +166,8 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 			return nil, err
 		}
 	}
+	hasInputs := len(f.Fields) > 0 // before the confirmation, which changes no result
+
 	f.Hidden = []field{{Name: "plan", Value: digest(f.Fields) + "." + planDigest}}
 	if why != nil && why.Override != "" {
 		f.Hidden = append(f.Hidden, field{Name: overrideField, Value: why.Override})
@@ -199,12 +198,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	}
 
 	p.Sections = append(p.Sections, section{Form: f})
-	if command := a.commandLine(target); command != "" {
-		if a.flags != nil {
-			command += a.flags(f.Fields)
-		}
-		p.Sections = append(p.Sections, section{Code: &code{Label: "Equivalent CLI command", Text: command}})
-	}
+	p.Sections = append(p.Sections, a.commandSections(target, hasInputs)...)
 	return p, nil
 }
 
@@ -455,19 +449,4 @@ func noticeOf(v *request) string {
 		return "Done."
 	}
 	return ""
-}
-
-// commandLine returns the equivalent CLI command, or "" if there is none.
-func (a *operation) commandLine(target string) string {
-	arguments := []string{target}
-	if a.arguments != nil {
-		arguments = a.arguments(target)
-	}
-	for i, argument := range arguments {
-		if strings.HasPrefix(argument, "-") { // the CLI would parse it as a flag
-			return ""
-		}
-		arguments[i] = interview.ShellQuote(argument)
-	}
-	return strings.ReplaceAll(a.command, "{}", strings.Join(arguments, " "))
 }

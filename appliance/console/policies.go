@@ -173,7 +173,7 @@ var policyOperations = []*operation{
 	},
 	{
 		name: "replay-policy", permission: rbac.ReplayPolicy, label: "Replay past requests", after: "test-policy", title: "Replay past requests against a policy", button: "Run replay",
-		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy replay FILE --since 7d", notice: "Policy replay result (dry run)",
+		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy replay FILE --since PERIOD", notice: "Policy replay result (dry run)",
 		fields: func(v *request, name string) ([]field, error) {
 			var p wire.Policy
 			var err error

@@ -49,7 +49,7 @@ func sealedPage(reason wire.Reason, why *alert) *page {
 				Help: "Leave it empty if the node has a stored PIN. An HSM locks after a few incorrect PINs.",
 			},
 		}},
-		Code: &code{Label: "Equivalent CLI command", Text: "cryptoserve unseal"},
+		Code: &code{Label: "To unseal from the node's host instead", Text: "cryptoserve unseal"},
 	}
 	if why != nil {
 		form.Alerts = []alert{*why}

@@ -108,7 +108,7 @@ func (e *settingsEditor) page(why *alert, sections ...section) *page {
 	if len(form.Fields)+len(form.Advanced) > 0 || e.remove {
 		p.Sections = append(p.Sections, section{Settings: form})
 	}
-	p.Sections = append(p.Sections, section{Code: &code{Label: "Equivalent CLI command", Text: applySettingsCommand}})
+	p.Sections = append(p.Sections, section{Code: exampleCommand(applySettingsCommand)})
 	return p
 }
 

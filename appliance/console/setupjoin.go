@@ -91,7 +91,7 @@ func (s *setupWizard) joiningPage(v *request, b *setupSession) (*page, error) {
 				"warning.",
 		},
 		Facts: []fact{{"Fingerprint", mono(formatFingerprint(now.Fingerprint))}, {"Join request ID", mono(now.Join)}},
-		Code:  &code{Label: "Equivalent CLI command", Text: "cryptoserve cluster approve " + now.Join + " '" + formatFingerprint(now.Fingerprint) + "'"},
+		Code:  &code{Label: "Approval command for the operator", Text: "cryptoserve cluster approve " + now.Join + " '" + formatFingerprint(now.Fingerprint) + "'"},
 	}}
 	return p, nil
 }

@@ -72,7 +72,7 @@ func (a *administration) requestRestore(b *browser) {
 	b.check("keys", "default/invoices")
 	a.inspect(b, "lost-writes-plan")
 	b.choose("Review the restore")
-	b.requireText("--use-backup-key=default/invoices")
+	b.requireText("--use-backup-key KEY")
 	b.fillIn("reason", "recover lost writes")
 	a.inspect(b, "lost-writes-restore")
 	b.submit("Restore")

@@ -1,0 +1,107 @@
+package console
+
+import (
+	"strconv"
+	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/userfile"
+)
+
+const minutesPerHour = 60
+
+// initialSchedule holds the form's values if no schedule exists.
+var initialSchedule = wire.BackupSchedule{
+	EveryMinutes: 24 * minutesPerHour, RehearseMinutes: 24 * minutesPerHour, Keep: 24,
+}
+
+func scheduleFields(v *request, _ string) ([]field, error) {
+	s, err := v.api.BackupSchedule(v.ctx)
+	if err != nil {
+		return nil, err
+	}
+	target, err := backupTargetField(v, s.Target)
+	if err != nil {
+		return nil, err
+	}
+
+	scheduled := s.Keep > 0 // a saved schedule keeps at least one backup
+	if !scheduled {
+		s = initialSchedule
+	}
+	kept := func(name, label string, value uint32, help string) field {
+		f := field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(int(value)), Help: help}
+		if scheduled {
+			f.Retained = f.Value
+		}
+		return f
+	}
+
+	return []field{
+		intervalField("every", "Backup interval", s.EveryMinutes, "For example 30m, 6h or 7d. 0 disables scheduled backups."),
+		target,
+		intervalField("rehearse", "Restore rehearsal interval", s.RehearseMinutes, "A rehearsal tests whether the latest "+
+			"backup can be restored, and is the only check that detects silent corruption. 0 disables rehearsals."),
+		kept("keep", "Latest backups to keep", s.Keep, "Must be at least 1."),
+		kept("days", "Daily backups to keep", s.Days, ""),
+		kept("weeks", "Weekly backups to keep", s.Weeks, ""),
+		kept("months", "Monthly backups to keep", s.Months, ""),
+	}, nil
+}
+
+// intervalField shows an interval without rounding it, in the syntax of the CLI.
+func intervalField(name, label string, minutes uint32, help string) field {
+	f := field{Name: name, Label: label, Kind: textField, Required: true, Help: help}
+
+	switch {
+	case minutes == 0:
+		f.Value = "0"
+	case minutes%minutesPerHour == 0:
+		f.Value = strconv.Itoa(int(minutes/minutesPerHour)) + "h"
+	default:
+		f.Value = strconv.Itoa(int(minutes)) + "m"
+	}
+	return f
+}
+
+// interval parses an intervalField, and returns its minutes.
+func (f formValues) interval(name string) (uint32, error) {
+	d, err := userfile.Duration(f.text(name))
+	minutes := d / time.Minute
+
+	inRange := minutes >= 0 && minutes <= entity.BackupMinutesMax
+	if err != nil || d%time.Minute != 0 || !inRange {
+		return 0, &fieldError{name, "must be 0, or whole minutes with a unit, such as 30m, 6h or 7d, up to one year"}
+	}
+	return uint32(minutes), nil //nolint:gosec // the range was checked
+}
+
+func setSchedule(v *request, _ string, f formValues) (outcome, error) {
+	s, err := v.api.BackupSchedule(v.ctx)
+	if err != nil {
+		return outcome{}, err
+	}
+
+	s.Target = f.text("target")
+	if s.EveryMinutes, err = f.interval("every"); err != nil {
+		return outcome{}, err
+	}
+	if s.RehearseMinutes, err = f.interval("rehearse"); err != nil {
+		return outcome{}, err
+	}
+
+	for _, count := range []struct {
+		name string
+		into *uint32
+	}{{"keep", &s.Keep}, {"days", &s.Days}, {"weeks", &s.Weeks}, {"months", &s.Months}} {
+		value, err := f.number(count.name)
+		if err != nil {
+			return outcome{}, err
+		}
+		*count.into = uint32(value) //nolint:gosec // formValues.number checks the range
+	}
+
+	_, err = v.api.SetBackupSchedule(v.ctx, s)
+	return outcome{}, err
+}
