@@ -229,6 +229,6 @@ var settingsTypes = map[string]settingsType{
 
 	// The cluster.
 	"entity.BackupSchedule":             {other: "Revision", notCopies: "config.Config.DefaultBackupSchedule"},
-	"wire.BackupSchedule":               {other: "Revision"},
+	"wire.BackupSchedule":               {other: "Revision", notCopies: "console.initialSchedule"},
 	"wire.ChangeClusterSettingsRequest": {other: "DryRun Confirm"},
 }

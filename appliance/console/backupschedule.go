@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -77,29 +78,33 @@ func (f formValues) interval(name string) (uint32, error) {
 	return uint32(minutes), nil //nolint:gosec // the range was checked
 }
 
+// count parses a number of backups.
+func (f formValues) count(name string) (uint32, error) {
+	n, err := f.number(name)
+	return uint32(n), err //nolint:gosec // formValues.number checks the range
+}
+
 func setSchedule(v *request, _ string, f formValues) (outcome, error) {
 	s, err := v.api.BackupSchedule(v.ctx)
 	if err != nil {
 		return outcome{}, err
 	}
 
-	s.Target = f.text("target")
-	if s.EveryMinutes, err = f.interval("every"); err != nil {
-		return outcome{}, err
-	}
-	if s.RehearseMinutes, err = f.interval("rehearse"); err != nil {
-		return outcome{}, err
+	read := func(parse func(string) (uint32, error), name string) uint32 {
+		value, invalid := parse(name)
+		err = cmp.Or(err, invalid)
+		return value
 	}
 
-	for _, count := range []struct {
-		name string
-		into *uint32
-	}{{"keep", &s.Keep}, {"days", &s.Days}, {"weeks", &s.Weeks}, {"months", &s.Months}} {
-		value, err := f.number(count.name)
-		if err != nil {
-			return outcome{}, err
-		}
-		*count.into = uint32(value) //nolint:gosec // formValues.number checks the range
+	s.Target = f.text("target")
+	s.EveryMinutes = read(f.interval, "every")
+	s.RehearseMinutes = read(f.interval, "rehearse")
+	s.Keep = read(f.count, "keep")
+	s.Days = read(f.count, "days")
+	s.Weeks = read(f.count, "weeks")
+	s.Months = read(f.count, "months")
+	if err != nil {
+		return outcome{}, err
 	}
 
 	_, err = v.api.SetBackupSchedule(v.ctx, s)

@@ -45,3 +45,15 @@ func TestIntervalsAreSavedAsShown(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleFormReportsTheFirstInvalidField(t *testing.T) {
+	const path = "/console/do/backup-schedule/"
+	s := newProcedureSite(t)
+
+	form := s.plan(s.open(path, nil, ""))
+	form.Set("every", "24")
+	form.Set("rehearse", "1d")
+	form.Set("keep", "many")
+
+	s.open(path, form, "Backup interval must be 0, or whole minutes with a unit")
+}
