@@ -259,9 +259,8 @@ func (a *app) backupScheduleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "schedule", Short: "Show or change the backup schedule",
 		Long: `Without flags, show the backup schedule and retention policy. With flags, change only the
-given settings; --every 0 disables scheduled backups. By default, a cluster's first schedule
-keeps 7 backups and rehearses daily. The retention policy never deletes unreadable backups,
-another cluster's backups or the latest good backup.`,
+given settings; --every 0 disables scheduled backups. The retention policy never deletes
+unreadable backups, another cluster's backups or the latest good backup.`,
 		Example: "  cryptoserve backup schedule --every 1h --target offsite --keep 24 --days 7 --months 12 --rehearse 24h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every%time.Minute != 0 || rehearse%time.Minute != 0 || every < 0 || rehearse < 0 {
@@ -272,10 +271,6 @@ another cluster's backups or the latest good backup.`,
 				if now.Revision == 0 {
 					now.Keep = 7
 				}
-				if now.Revision == 0 && every > 0 {
-					now.RehearseMinutes = 24 * 60
-				}
-
 				options := []string{"every", "rehearse", "target", "keep", "days", "weeks", "months"}
 				if err != nil || !slices.ContainsFunc(options, cmd.Flags().Changed) {
 					return now, err
