@@ -160,7 +160,8 @@ func pageURL(path ...string) string {
 // stateLevels maps states to the levels that determine their color.
 var stateLevels = map[string]string{
 	"operational": "good", "active": "good", "healthy": "good", "done": "good", "executed": "good", "approved": "good",
-	"pending": "warn", "waiting": "warn", "degraded": "warn", "suspended": "warn", "running": "warn", "expires soon": "warn",
+	"pending": "warn", "waiting": "warn", "degraded": "warn", "suspended": "warn", "running": "warn",
+	"requested": "warn", "expires soon": "warn",
 	"failed": "bad", "compromised": "bad", "unreachable": "bad", "unhealthy": "bad", "sealed": "bad",
 	"disabled": "bad", "departed": "bad", "rejected": "bad", "denied": "bad", "blocked": "bad",
 }

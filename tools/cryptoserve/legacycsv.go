@@ -35,10 +35,10 @@ func csvRows(text io.Reader) iter.Seq2[map[string]string, error] {
 	}
 }
 
-// csvSeparator returns the most frequent separator of the first line, without consuming it.
+// csvSeparator returns the most frequent separator of the first line that is not blank, without consuming it.
 func csvSeparator(in *bufio.Reader) rune {
 	head, _ := in.Peek(1 << 10) // the file may be shorter, and the next read repeats any other error
-	line, _, _ := strings.Cut(string(head), "\n")
+	line, _, _ := strings.Cut(strings.TrimSpace(string(head)), "\n")
 
 	return slices.MaxFunc([]rune{',', ';', '\t'}, func(a, b rune) int {
 		return strings.Count(line, string(a)) - strings.Count(line, string(b))

@@ -36,6 +36,7 @@ func TestLegacyCSVForms(t *testing.T) {
 		"commas":                   plain,
 		"semicolons":               replaced(",", ";"),
 		"tabs":                     replaced(",", "\t"),
+		"tabs after a blank line":  "\n" + replaced(",", "\t"),
 		"CR":                       replaced("\n", "\r"),
 		"CR LF":                    replaced("\n", "\r\n"),
 		"lines of spaces":          replaced("\n", "\n  \n"),

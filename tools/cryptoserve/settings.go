@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 
@@ -59,11 +58,10 @@ func settingsView(s wire.Settings) table {
 // settingAssignment matches an argument of 'cluster settings set'.
 var settingAssignment = regexp.MustCompile(`^[a-z_.]+=`)
 
-// settingsFileArgument accepts one optional file, and recognizes an attempt to set a single value.
-func settingsFileArgument(cmd *cobra.Command, args []string) error {
-	name := argument(args, 0)
-	if _, err := os.Stat(name); err == nil || !settingAssignment.MatchString(name) {
-		return argsValidator(cmd.Use)(cmd, args)
+// explainSettingsFile replaces the error for an unreadable file if its name is an attempt to set a single value.
+func explainSettingsFile(name string, err error) error {
+	if !settingAssignment.MatchString(name) {
+		return err
 	}
 
 	message := "this command takes a JSON file with the tenant's settings; an operator changes a cluster setting with " +
@@ -82,11 +80,10 @@ func (a *app) settingsSetCommand() *cobra.Command {
 Start from the output of 'cryptoserve settings show --output json'. The request is
 rejected if the input's revision is out of date because the settings have changed since.`,
 		Example: "  cryptoserve settings set settings.json --reason 'two approvers from now on'",
-		Args:    settingsFileArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := a.input(cmd.Context(), args)
 			if err != nil {
-				return err
+				return explainSettingsFile(argument(args, 0), err)
 			}
 			req := wire.ChangeSettingsRequest{Reason: reason}
 			if err := userfile.JSON(text, &req.Settings); err != nil {

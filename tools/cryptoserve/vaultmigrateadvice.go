@@ -91,10 +91,16 @@ func (m *migration) reportGeneratedKey(item *migrationItem, mount sourceMount, n
 		return false
 	}
 
+	// The reader's VAULT_ADDR names the source, where the same commands would delete the original. The placeholder makes
+	// them fail if they are pasted unchanged.
+	const address = "-address=APPLIANCE_URL"
 	path := mount.Path + "keys/" + name
+	deletion := fmt.Sprintf("vault write %s %s deletion_allowed=true && vault delete %s %s",
+		address, reportArgument(path+"/config"), address, reportArgument(path))
+
 	item.problem("a client has created another key with this name here",
-		fmt.Sprintf("choose another name with --rename; or, if no data needs the key here, delete it and migrate %s "+
-			"with --recreate; to delete it, with the VAULT_* variables of that client: %s deletion_allowed=true && "+
-			"vault delete %s", item.source, vaultWriteCommand(path+"/config"), reportArgument(path)))
+		fmt.Sprintf("choose another name with --rename; or, if no data needs the key here, delete it on the appliance, "+
+			"never at the source, and migrate %s with --recreate; to delete it, with that client's token: %s",
+			item.source, deletion))
 	return true
 }

@@ -144,18 +144,35 @@ func (m *migration) reportLocalOnly(ctx context.Context, mounts []sourceMount, w
 		recorded := parseMountID(here.source)
 		isOrigin := func(mount sourceMount) bool { return m.source.mountID(mount).match(recorded) == sameMount }
 		hasItsPath := func(mount sourceMount) bool { return mount.name() == recorded.name }
-		fromUnlistedMount := servers[recorded.server()] && !slices.ContainsFunc(mounts, hasItsPath)
+		unlistedMount := recorded.name != "" && !slices.ContainsFunc(mounts, hasItsPath)
+		path := recorded.name + "/"
+		item := &migrationItem{m: m, source: path + here.sourceName}
 
 		switch {
 		case m.checkCopy(ctx, mounts, at, recorded):
 		case slices.ContainsFunc(mounts, isOrigin): // but outside the selected part
-		case !fromUnlistedMount:
-			m.reportUnattributed(ctx, mounts, at)
-		case wholeServer:
-			path := recorded.name + "/"
-			m.checkMountRemoval(ctx, &migrationItem{m: m, source: path + here.sourceName}, path, at)
+		case unlistedMount && servers[recorded.server()]:
+			if wholeServer {
+				m.checkMountRemoval(ctx, item, path, at)
+			}
+		case m.reportUnattributed(ctx, mounts, at):
+		case unlistedMount && wholeServer:
+			m.reportOtherAddress(item, at, recorded)
 		}
 	}
+}
+
+// reportOtherAddress reports a copy from a mount that this server lacks. It may be that server, under another name.
+func (m *migration) reportOtherAddress(item *migrationItem, at destination, recorded mountID) {
+	here := m.local[at]
+	otherNamespace := recorded.namespace != m.source.serverID().namespace
+	if recorded.uuid != "" || otherNamespace || here.writtenHere {
+		item.report(kindOnlyHere, "exists only here, as a copy from "+here.source, "")
+		return
+	}
+
+	item.report(kindRemoved, "not at this source, but copied from "+here.source+", which may be the same server",
+		"if it came from another server, name the mounts to copy; otherwise: "+removalCommand(at))
 }
 
 // checkCopy calls checkRemoval and returns true if a copy's original is, or may be, in the selected part of a mount.
@@ -182,8 +199,9 @@ func (m *migration) covers(mount sourceMount, source string) bool {
 	return selected && !slices.ContainsFunc(m.unlisted, contains)
 }
 
-// reportUnattributed reports an item that is not recorded as a copy from these mounts, if a listed path maps to it.
-func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount, at destination) {
+// reportUnattributed reports an item that is not recorded as a copy from these mounts. It returns false if no listed
+// path maps to the item.
+func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount, at destination) bool {
 	for _, mount := range mounts {
 		item := &migrationItem{m: m, source: m.undoRename(mount.Path + at.name)}
 		if !m.copiesTo(mount, at.store) || !m.covers(mount, item.source) {
@@ -202,8 +220,9 @@ func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount
 		default:
 			item.report(kindOnlyHere, "exists only here", "")
 		}
-		return
+		return true
 	}
+	return false
 }
 
 // checkRemoval reports a copy that was not compared. It asks the source first, because a policy can filter its lists.

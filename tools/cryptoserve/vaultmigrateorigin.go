@@ -56,10 +56,13 @@ const (
 // match compares two IDs. A UUID survives a move of the mount, and a server can have several addresses.
 func (id mountID) match(other mountID) mountMatch {
 	haveUUIDs := id.uuid != "" && other.uuid != ""
+	samePlace := id.server() == other.server() && id.name == other.name
 
 	switch {
 	case haveUUIDs && id.uuid == other.uuid:
 		return sameMount
+	case haveUUIDs && samePlace: // the mount was created again, or another server has taken the address
+		return undecidedMount
 	case haveUUIDs, id.name != other.name:
 		return otherMount
 	case id.address != other.address:

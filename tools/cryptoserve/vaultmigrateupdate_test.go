@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,9 +61,9 @@ func TestMigrationAttributesCopiesByUUID(t *testing.T) {
 		{"https://source.invalid uuid 1 mount m", "", removed},
 		{"https://alias.invalid mount m", "1", undecided},
 		{"https://alias.invalid uuid 1 mount m", "", undecided},
+		{"https://source.invalid uuid 2 mount m", "1", undecided},
 		{"", "1", "blocks: imported here, but not at this source"},
 		{"https://alias.invalid uuid 2 mount m", "1", note},
-		{"https://source.invalid uuid 2 mount m", "1", note},
 		{"https://source.invalid namespace other mount m", "1", note},
 		{"https://alias.invalid mount other", "1", note},
 		{"another client's text", "1", note},
@@ -81,6 +82,26 @@ func TestMigrationAttributesCopiesByUUID(t *testing.T) {
 			if len(got) != 1 || !strings.HasPrefix(got[0], c.want) {
 				t.Errorf("%s copy from %q, mount with UUID %q: got %q, want %q", engine, c.recorded, c.uuid, got, c.want)
 			}
+		}
+	}
+}
+
+// The source has no mounts, and is at https://source.invalid.
+func TestMigrationReportsCopiesOfAnAbsentMount(t *testing.T) {
+	for recorded, blocks := range map[string]bool{
+		"https://alias.invalid mount m":                 true,
+		"https://alias.invalid uuid 1 mount m":          false,
+		"https://alias.invalid namespace other mount m": false,
+	} {
+		m := &migration{stopped: t.Context().Err, stop: func(err error) { t.Error(err) }}
+		m.local = map[destination]localItem{{"m", "a"}: {imported: true, source: recorded, sourceName: "a"}}
+		m.source = openFakeSource(t, "")
+
+		m.reportLocalOnly(t.Context(), nil, true)
+
+		entries := slices.Concat(m.report.Problems, m.report.Notes)
+		if len(entries) != 1 || entries[0].Blocking != blocks {
+			t.Errorf("copy from %q: got %+v, want one entry with blocking %t", recorded, entries, blocks)
 		}
 	}
 }
