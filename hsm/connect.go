@@ -59,9 +59,8 @@ func moduleLoadError(op string, err error) error {
 
 func initialize(m p11.Module, op string) error {
 	err := m.Initialize()
-	var load *subprocess.LoadError
-	if errors.As(err, &load) {
-		return moduleLoadError(op, err)
+	if load, ok := errors.AsType[*subprocess.LoadError](err); ok {
+		return moduleLoadError(op, load) // without the name of the call, which the module never received
 	}
 	return Explain(toFault(op, err))
 }

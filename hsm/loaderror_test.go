@@ -23,7 +23,9 @@ library early.so "long absent(void); $get { return absent(); }"
 library failing.so "$get { return 5; }"
 echo 'This is a text file, which is longer than the header of a shared library.' >text.so
 cp failing.so foreign.so
-printf '\025' | dd of=foreign.so bs=1 seek=18 conv=notrunc`
+printf '\025' | dd of=foreign.so bs=1 seek=18 conv=notrunc
+cp failing.so narrow.so
+printf '\001' | dd of=narrow.so bs=1 seek=4 conv=notrunc`
 
 func TestLoadErrorsGiveTheCause(t *testing.T) {
 	testenv.Slow(t)
@@ -36,8 +38,8 @@ func TestLoadErrorsGiveTheCause(t *testing.T) {
 
 	wantCause := func(name string, err error, cause string) {
 		t.Helper()
-		if err == nil || !strings.Contains(err.Error(), cause) {
-			t.Errorf("%s: got %v, want an error with %q", name, err, cause)
+		if err == nil || strings.Count(err.Error(), cause) != 1 || strings.Contains(err.Error(), "C_Initialize") {
+			t.Errorf("%s: got %v, want an error that has %q once, and blames no call", name, err, cause)
 		}
 	}
 	probe := func(name string) error {
@@ -51,6 +53,7 @@ func TestLoadErrorsGiveTheCause(t *testing.T) {
 		"failing.so":             "C_GetFunctionList failed",
 		"foreign.so":             "another CPU architecture",
 		"missing.so":             "as user ",
+		"narrow.so":              "install the vendor's library for",
 		"text.so":                "invalid ELF header",
 		"vendor/libtransport.so": "does not export C_GetFunctionList",
 	}

@@ -75,15 +75,18 @@ func isForeign(path string) bool {
 
 	var header struct {
 		Magic   [4]byte
-		_       [14]byte
+		Class   byte
+		_       [13]byte
 		Machine uint16
 	}
 	if err := binary.Read(file, binary.NativeEndian, &header); err != nil {
 		return false
 	}
 
-	native, known := elfMachines[runtime.GOARCH]
-	return known && string(header.Magic[:]) == "\x7fELF" && header.Machine != native
+	const class64 = 2
+	machine, known := elfMachines[runtime.GOARCH]
+	isNative := header.Class == class64 && header.Machine == machine
+	return known && string(header.Magic[:]) == "\x7fELF" && !isNative
 }
 
 // openError names the account, because a module that loads in root's shell may be out of the service's reach.
