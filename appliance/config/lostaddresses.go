@@ -138,7 +138,7 @@ func (c *Config) lostAddresses(ctx context.Context, lookup lookupFunc, has func(
 				what += ", to which " + name + " resolves"
 			}
 			list = append(list, fmt.Errorf("%s: this host no longer has the address %s; restore the address, or "+
-				"name the current one", s.key, what))
+				"name the current one in the configuration file", s.key, what))
 		}
 	}
 	return list

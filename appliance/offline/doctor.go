@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"strings"
 	"time"
@@ -87,10 +88,14 @@ func (d *diagnosis) clock() {
 }
 
 func (d *diagnosis) disks(c *config.Config) {
-	for _, disk := range []struct{ what, dir string }{{"data disk", c.DataDir},
-		{"audit disk", c.AuditDir()}} {
+	_, err := c.Dir().ReadIdentity()
+	awaitsSetup := errors.Is(err, datadir.ErrUnprovisioned)
+
+	for _, disk := range []struct{ what, dir string }{{"data disk", c.DataDir}, {"audit disk", c.AuditDir()}} {
 		free, size, err := audit.Space(disk.dir)
 		switch {
+		case awaitsSetup && errors.Is(err, fs.ErrNotExist):
+			d.printf("notice %s: not checked, because %s does not exist before setup", disk.what, disk.dir)
 		case err != nil:
 			d.fail(disk.what, err.Error(), "Check that "+disk.dir+" exists and that its disk is mounted.")
 		case len(finding.CheckDisk(uint64(max(free, 0)))) > 0:
@@ -142,8 +147,9 @@ func (d *diagnosis) node(ctx context.Context, c *config.Config) {
 			"Restart the node into the installed version when the cluster can tolerate this node being down.")
 	}
 	for _, r := range state.Reasons {
-		if r.Code == "address-unreachable" || r.Code == "clock-unsynchronized" {
-			continue // Examine has checked that itself
+		checkedOnHost := r.Code == "address-unreachable" || r.Code == "clock-unsynchronized"
+		if checkedOnHost {
+			continue
 		}
 		if r.Urgency == string(finding.Notice) {
 			d.printf("notice %s: %s", r.Code, r.Detail)

@@ -73,7 +73,7 @@ network_page() {
 		text="Address: from DHCP"
 	fi
 
-	text+="\n\nThis replaces all settings of $interface, including its name servers, and can interrupt connections."
+	text+="\n\nThis replaces all settings of $interface, and can interrupt connections. The servers on the DNS page stay."
 	has_node && text+="\n\nThe node's certificate and cluster address do not change. Clients and peers may lose access."
 
 	confirm 'Confirm network' "Interface: $interface\n$text" || return
@@ -99,7 +99,8 @@ time_page() {
 
 administrator_page() {
 	local password key
-	local text="Choose a password of at least 12 characters for the user $account. It works only at the console."
+	local text="Choose a password of at least 12 characters for the user $account."
+	text+=" It works only on this screen and the serial console."
 	text+=" The screen uses the US keyboard layout."
 
 	password=$(ask passwordbox 'Console password' "$text" '' check_password) || return
