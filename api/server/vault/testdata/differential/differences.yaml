@@ -115,7 +115,7 @@
 - difference: >-
     Some requests that Vault rejects succeed, such as PATCH with any media type, an empty label, an unused `key_size`,
     or a rotation period below one hour, which becomes one day
-  reason: Compatibility with earlier releases
+  reason: Existing clients may rely on it
   requests:
     auth/lookup-post: 200 instead of 403
     kv2/patch-as-json: 200 instead of 415
@@ -155,7 +155,7 @@
   reason: Every resource has a quota, and a JWT is not stored
 
 - difference: A renewal adds at most the token's creation TTL, and never shortens it
-  reason: Compatibility with earlier releases
+  reason: Existing clients may rely on it
 
 - difference: >-
     A login token's `path` is its method's default mount, and its metadata has no certificate or Kubernetes details
@@ -181,7 +181,7 @@
   reason: The configuration affects every secret, and field names are part of a secret
 
 - difference: KV treats a null `cas` or `custom_metadata` as absent, and an empty metadata write creates the secret
-  reason: Compatibility with earlier releases
+  reason: Existing clients may rely on it
 
 - difference: >-
     KV rejects null `data`, negative `versions` and a negative `delete_version_after`, and ignores a negative `ttl`
@@ -223,7 +223,7 @@
 - difference: >-
     An `hmac` key lists its versions in `keys`, and its `key_size` defaults to 32. A top-level `key_version` applies to
     the items of a batch
-  reason: Compatibility with earlier releases
+  reason: Existing clients may rely on it
   requests:
     keys/mac: extra data.keys
 
