@@ -55,6 +55,9 @@ func TestVerdictsOfATenant(t *testing.T) {
 		expectVerdict(t, a.exportAs("tenant-1", Export{}), Verified, "from the beginning to 2000-01-01T00:01:")
 		expectVerdict(t, a.exportAs("tenant-1", Export{To: start.Add(time.Hour)}), Incomplete, "the end of the period was in the future")
 
+		beforeSetup := Export{From: start.Add(-2 * time.Hour), To: start.Add(-time.Hour)}
+		expectVerdict(t, a.exportAs("tenant-1", beforeSetup), Verified, "records:   none")
+
 		// An unreachable node is added by the next run, which attests the period again.
 		a.away = "node-2"
 		dir = a.exportAs("tenant-1", Export{})
