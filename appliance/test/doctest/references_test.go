@@ -21,6 +21,7 @@ var foreignPrefixes = []string{
 	"crypto/internal/",     // the Go standard library
 	"softhsm/SoftHSMv2",    // a GitHub project
 	"TestShopEncrypts",     // the example in develop/ci.md
+	"test_shop.py",         // another example there
 	"testdata/rsaBITS.pem", // BITS is a placeholder
 }
 
