@@ -211,7 +211,8 @@ func (r *Report) addAudit(records audit.Status) {
 	}
 }
 
-const freeAuditDisk = "Enlarge the audit disk, or shorten the retention period (audit.keep) in the cluster settings."
+const freeAuditDisk = "Delete unrelated files from the audit disk, enlarge it, or shorten the retention period " +
+	"(audit.keep) in the cluster settings."
 
 func describeForecast(records audit.Status) string {
 	rate := "At the current growth rate"
