@@ -91,12 +91,10 @@ func (m *migration) reportGeneratedKey(item *migrationItem, mount sourceMount, n
 		return false
 	}
 
-	// The reader's VAULT_ADDR names the source, where the same commands would delete the original. The placeholder makes
-	// them fail if they are pasted unchanged.
-	const address = "-address=APPLIANCE_URL"
+	// An agent's address would override the appliance's.
 	path := mount.Path + "keys/" + name
-	deletion := fmt.Sprintf("vault write %s %s deletion_allowed=true && vault delete %s %s",
-		address, reportArgument(path+"/config"), address, reportArgument(path))
+	deletion := fmt.Sprintf("unset VAULT_AGENT_ADDR; %s deletion_allowed=true && %s",
+		applianceCommand("write", path+"/config"), applianceCommand("delete", path))
 
 	item.problem("a client has created another key with this name here",
 		fmt.Sprintf("choose another name with --rename; or, if no data needs the key here, delete it on the appliance, "+

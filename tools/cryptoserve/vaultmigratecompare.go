@@ -145,34 +145,33 @@ func (m *migration) reportLocalOnly(ctx context.Context, mounts []sourceMount, w
 		isOrigin := func(mount sourceMount) bool { return m.source.mountID(mount).match(recorded) == sameMount }
 		hasItsPath := func(mount sourceMount) bool { return mount.name() == recorded.name }
 		unlistedMount := recorded.name != "" && !slices.ContainsFunc(mounts, hasItsPath)
-		path := recorded.name + "/"
-		item := &migrationItem{m: m, source: path + here.sourceName}
+		thisServer := servers[recorded.server()]
 
 		switch {
 		case m.checkCopy(ctx, mounts, at, recorded):
 		case slices.ContainsFunc(mounts, isOrigin): // but outside the selected part
-		case unlistedMount && servers[recorded.server()]:
-			if wholeServer {
-				m.checkMountRemoval(ctx, item, path, at)
-			}
-		case m.reportUnattributed(ctx, mounts, at):
 		case unlistedMount && wholeServer:
-			m.reportOtherAddress(item, at, recorded)
+			m.checkAbsentMount(ctx, at, recorded, thisServer)
+		case !unlistedMount || !thisServer:
+			m.reportUnattributed(ctx, mounts, at)
 		}
 	}
 }
 
-// reportOtherAddress reports a copy from a mount that this server lacks. It may be that server, under another name.
-func (m *migration) reportOtherAddress(item *migrationItem, at destination, recorded mountID) {
+// checkAbsentMount reports a copy from a mount that the source did not list. Unless thisServer is set, the copy records
+// another address, which may be another name of the source.
+func (m *migration) checkAbsentMount(ctx context.Context, at destination, recorded mountID, thisServer bool) {
 	here := m.local[at]
+	path := recorded.name + "/"
+	item := &migrationItem{m: m, source: path + here.sourceName, undecided: !thisServer, mountAbsent: true}
+
 	otherNamespace := recorded.namespace != m.source.serverID().namespace
-	if recorded.uuid != "" || otherNamespace || here.writtenHere {
+	otherSource := !thisServer && (recorded.uuid != "" || otherNamespace)
+	if otherSource {
 		item.report(kindOnlyHere, "exists only here, as a copy from "+here.source, "")
 		return
 	}
-
-	item.report(kindRemoved, "not at this source, but copied from "+here.source+", which may be the same server",
-		"if it came from another server, name the mounts to copy; otherwise: "+removalCommand(at))
+	m.checkMountRemoval(ctx, item, path, at)
 }
 
 // checkCopy calls checkRemoval and returns true if a copy's original is, or may be, in the selected part of a mount.
@@ -199,9 +198,8 @@ func (m *migration) covers(mount sourceMount, source string) bool {
 	return selected && !slices.ContainsFunc(m.unlisted, contains)
 }
 
-// reportUnattributed reports an item that is not recorded as a copy from these mounts. It returns false if no listed
-// path maps to the item.
-func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount, at destination) bool {
+// reportUnattributed reports an item that is not recorded as a copy from these mounts, if a listed path maps to it.
+func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount, at destination) {
 	for _, mount := range mounts {
 		item := &migrationItem{m: m, source: m.undoRename(mount.Path + at.name)}
 		if !m.copiesTo(mount, at.store) || !m.covers(mount, item.source) {
@@ -220,9 +218,8 @@ func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount
 		default:
 			item.report(kindOnlyHere, "exists only here", "")
 		}
-		return true
+		return
 	}
-	return false
 }
 
 // checkRemoval reports a copy that was not compared. It asks the source first, because a policy can filter its lists.
@@ -248,7 +245,7 @@ func (m *migration) checkRemoval(ctx context.Context, item *migrationItem, mount
 	m.reportRemoved(item, at)
 }
 
-// checkMountRemoval reports a copy from a mount that the source did not list.
+// checkMountRemoval asks the source for a copy's original, because a policy can hide its mount from the list.
 func (m *migration) checkMountRemoval(ctx context.Context, item *migrationItem, path string, at destination) {
 	mount := sourceMount{Path: path}
 	if at.isKey() {
@@ -297,10 +294,10 @@ func (m *migration) reportRemoved(item *migrationItem, at destination) {
 	case here.writtenHere:
 		item.report(kindOnlyHere, "removed at the source, but written here since the copy", "")
 	case here.lacksSource():
-		item.report(kindRemoved, "imported here, but not at this source", undecidedAdvice(at))
+		item.report(kindRemoved, "imported here, but not at this source", item.undecidedAdvice(at))
 	case item.undecided:
 		item.report(kindRemoved, "not at this source, but copied from "+here.source+", which may be the same mount",
-			undecidedAdvice(at))
+			item.undecidedAdvice(at))
 	case at.isKey():
 		item.report(kindRemoved, "removed at the source, but still usable here; disable it, and destroy its versions "+
 			"when no data needs them", removalCommand(at))
@@ -310,11 +307,17 @@ func (m *migration) reportRemoved(item *migrationItem, at destination) {
 }
 
 // undecidedAdvice returns the fix for a copy that the source has either removed or never had.
-func undecidedAdvice(at destination) string {
-	separate := "give this mount its own store with --rename"
-	if at.isKey() {
+func (i *migrationItem) undecidedAdvice(at destination) string {
+	var separate string
+	switch {
+	case i.mountAbsent:
+		separate = "name the mounts to copy"
+	case at.isKey():
 		separate = "name each key to copy as MOUNT/KEY"
+	default:
+		separate = "give this mount its own store with --rename"
 	}
+
 	return "if it came from another server, " + separate + "; otherwise: " + removalCommand(at)
 }
 

@@ -78,7 +78,7 @@ func (m *migration) copyStore(ctx context.Context, mount sourceMount, secrets []
 		s.lifetime = max(config.lifetime(), 0)
 	} else if s.versioned && config.MaxVersions == 0 {
 		item.report(kindVersionLimit, "without max_versions, the source keeps 10 versions of a secret, but the store keeps all",
-			"to keep the limit, after the cutover: "+vaultWriteCommand(s.store+"/config")+" max_versions=10")
+			"to keep the limit, after the cutover: "+applianceCommand("write", s.store+"/config")+" max_versions=10")
 	}
 	s.copySecrets(ctx, secrets)
 }
@@ -265,9 +265,9 @@ func settingsAdvice(difference, store string, source *wire.SecretImportRequest) 
 		path = store + "/metadata/" + source.Path
 	}
 	lifetime := reportArgument(cmp.Or(source.DeleteVersionAfter, "0s"))
-	return fmt.Sprintf("limits can destroy or expire versions; to apply the source's settings, with the appliance's "+
-		"VAULT_* variables: %s cas_required=%t max_versions=%d delete_version_after=%s",
-		vaultWriteCommand(path), source.RequireCAS, source.MaxVersions, lifetime)
+	return fmt.Sprintf("limits can destroy or expire versions; to apply the source's settings, with a token of "+
+		"the appliance: %s cas_required=%t max_versions=%d delete_version_after=%s",
+		applianceCommand("write", path), source.RequireCAS, source.MaxVersions, lifetime)
 }
 
 func (s *storeCopy) post(

@@ -32,12 +32,21 @@ func misreadByVault(path string) bool {
 	return strings.HasPrefix(path, "-") || strings.TrimSpace(path) != path
 }
 
-// vaultWriteCommand returns the start of a command that writes to exactly the given path.
-func vaultWriteCommand(path string) string {
+// vaultPath returns the argument with which Vault's CLI addresses exactly the given path.
+func vaultPath(path string) string {
 	if misreadByVault(path) {
 		path = "/" + path + "/" // Vault's CLI trims these instead
 	}
-	return "vault write " + reportArgument(path)
+	return reportArgument(path)
+}
+
+// vaultWriteCommand returns the start of a command that writes to the source.
+func vaultWriteCommand(path string) string { return "vault write " + vaultPath(path) }
+
+// applianceCommand returns the start of a Vault command for the appliance. The reader's VAULT_ADDR names the source,
+// where the same command could destroy data, so a placeholder makes it fail if it is pasted unchanged.
+func applianceCommand(verb, path string) string {
+	return "vault " + verb + " -address=APPLIANCE_URL " + vaultPath(path)
 }
 
 func undeleteCommand(mount sourceMount, path string, versions []uint32) string {

@@ -105,6 +105,8 @@ type migrationItem struct {
 	failed  bool
 	// undecided means that the item is an earlier copy that may be from another server's mount of the same name.
 	undecided bool
+	// mountAbsent means that this server lists no mount of that name.
+	mountAbsent bool
 
 	// offset is added to the source's version numbers to get the numbers here.
 	offset      uint32

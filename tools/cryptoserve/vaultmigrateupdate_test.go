@@ -86,22 +86,31 @@ func TestMigrationAttributesCopiesByUUID(t *testing.T) {
 	}
 }
 
-// The source has no mounts, and is at https://source.invalid.
+// The source is at https://source.invalid, and lists only a transit mount with another name.
 func TestMigrationReportsCopiesOfAnAbsentMount(t *testing.T) {
-	for recorded, blocks := range map[string]bool{
-		"https://alias.invalid mount m":                 true,
-		"https://alias.invalid uuid 1 mount m":          false,
-		"https://alias.invalid namespace other mount m": false,
+	const hiddenOriginal = `m/a {"value":"a"}
+		m/keys/a {}`
+
+	for _, c := range []struct {
+		recorded, source, want string
+		blocks                 bool
+	}{
+		{"https://alias.invalid mount m", "", "not at this source", true},
+		{"https://alias.invalid mount m", hiddenOriginal, "exists at the source", true},
+		{"https://alias.invalid uuid 1 mount m", "", "exists only here", false},
+		{"https://alias.invalid namespace other mount m", "", "exists only here", false},
 	} {
-		m := &migration{stopped: t.Context().Err, stop: func(err error) { t.Error(err) }}
-		m.local = map[destination]localItem{{"m", "a"}: {imported: true, source: recorded, sourceName: "a"}}
-		m.source = openFakeSource(t, "")
+		for _, store := range []string{"m", ""} {
+			m := &migration{stopped: t.Context().Err, stop: func(err error) { t.Error(err) }}
+			m.local = map[destination]localItem{{store, "a"}: {imported: true, source: c.recorded, sourceName: "a"}}
+			m.source = openFakeSource(t, c.source)
 
-		m.reportLocalOnly(t.Context(), nil, true)
+			m.reportLocalOnly(t.Context(), []sourceMount{{Path: "transit/", Type: "transit", UUID: "2"}}, true)
 
-		entries := slices.Concat(m.report.Problems, m.report.Notes)
-		if len(entries) != 1 || entries[0].Blocking != blocks {
-			t.Errorf("copy from %q: got %+v, want one entry with blocking %t", recorded, entries, blocks)
+			got := slices.Concat(m.report.Problems, m.report.Notes)
+			if len(got) != 1 || got[0].Blocking != c.blocks || !strings.HasPrefix(got[0].Problem, c.want) {
+				t.Errorf("store %q, copy from %q: got %+v, want %q with blocking %t", store, c.recorded, got, c.want, c.blocks)
+			}
 		}
 	}
 }
@@ -159,7 +168,7 @@ func TestMigrationUndeletesTheExactSecret(t *testing.T) {
 
 func TestMigrationLimitsTheRenamedStore(t *testing.T) {
 	b := newMigrationBench(t, fakeSource(oneSecret))
-	b.run(t, exitIncomplete, "vault write legacy/config max_versions=10", "--dry-run", "--rename", "kv=legacy")
+	b.run(t, exitIncomplete, "vault write -address=APPLIANCE_URL legacy/config max_versions=10", "--dry-run", "--rename", "kv=legacy")
 }
 
 func TestMigrationConfirmsEachRemoval(t *testing.T) {
