@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/engine/fault"
+	"cryptoserve/hsm/internal/subprocess"
 )
 
 // errorClass groups CKR codes by the recovery that they require.
@@ -260,6 +261,10 @@ func (e explainedError) Error() string {
 
 // reason returns err as one line for an operator.
 func reason(err error) string {
+	if load, notLoaded := errors.AsType[*subprocess.LoadError](err); notLoaded {
+		return load.Error()
+	}
+
 	if f, _ := errors.AsType[*fault.Error](Explain(toFault("", err))); f.Detail != "" {
 		return f.Detail
 	} else if f.Err != nil {

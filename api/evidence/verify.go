@@ -268,7 +268,7 @@ func oneLine(text string) string { return strings.ReplaceAll(text, "\n", " ") }
 func (r *Report) String() string {
 	var b strings.Builder
 	b.WriteString(r.Coverage() + r.describeSeal())
-	if len(r.Logs) == 0 {
+	if r.Verdict == Verified && len(r.Logs) == 0 {
 		b.WriteString("records:   none; check the period, and that this is the cluster that you meant\n")
 	}
 	for _, l := range r.Logs {

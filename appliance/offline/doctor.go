@@ -93,8 +93,10 @@ func (d *diagnosis) disks(c *config.Config) {
 
 	for _, disk := range []struct{ what, dir string }{{"data disk", c.DataDir}, {"audit disk", c.AuditDir()}} {
 		free, size, err := audit.Space(disk.dir)
+		createdBySetup := awaitsSetup && disk.dir != c.DataDir // a missing data directory may be an unmounted disk
+
 		switch {
-		case awaitsSetup && errors.Is(err, fs.ErrNotExist):
+		case createdBySetup && errors.Is(err, fs.ErrNotExist):
 			d.printf("notice %s: not checked, because %s does not exist before setup", disk.what, disk.dir)
 		case err != nil:
 			d.fail(disk.what, err.Error(), "Check that "+disk.dir+" exists and that its disk is mounted.")
