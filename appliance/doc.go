@@ -1,7 +1,7 @@
 // Package appliance implements the lifecycle of a node: it opens the parts in order, wires them together, serves, and
 // closes them in reverse order.
 //
-// The path of an encryption, with each function indented below the one that leads to it:
+// The path of an encryption, with each function indented below its caller:
 //
 //	api/server                 exchange.run                      check the credential and limits, read the body
 //	                             Server.encrypt                  decode the body into an EncryptRequest

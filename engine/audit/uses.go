@@ -16,7 +16,7 @@ const (
 	CausePreviousVersions = "previous-versions"
 	// NoMessageKey is the resource of a successful request for a message key that returned none.
 	NoMessageKey = "no message key available"
-	// Unknown stands in the totals for a context, resource or key version that they cannot name.
+	// Unknown is the placeholder in the totals for an unidentified context, resource or key version.
 	Unknown = "?"
 
 	// dataActionPrefix selects the actions of the monthly report.
