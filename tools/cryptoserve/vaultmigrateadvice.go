@@ -91,9 +91,8 @@ func (m *migration) reportGeneratedKey(item *migrationItem, mount sourceMount, n
 		return false
 	}
 
-	// An agent's address would override the appliance's.
 	path := mount.Path + "keys/" + name
-	deletion := fmt.Sprintf("unset VAULT_AGENT_ADDR; %s deletion_allowed=true && %s",
+	deletion := fmt.Sprintf("%s deletion_allowed=true && %s",
 		applianceCommand("write", path+"/config"), applianceCommand("delete", path))
 
 	item.problem("a client has created another key with this name here",

@@ -254,9 +254,17 @@ func (m *migration) checkMountRemoval(ctx context.Context, item *migrationItem, 
 		mount.Options.Version = strconv.Itoa(m.stores[at.store].KVVersion)
 	}
 
-	err := m.source.findItem(ctx, mount, m.local[at].sourceName)
+	// Unlike missingAtSource, this includes a missing mount.
+	notFound := func(err error) bool { return sourceStatus(err) == http.StatusNotFound }
+
+	name := m.local[at].sourceName
+	err := m.source.findItem(ctx, mount, name)
+	if unescaped, ok := unescapedName(name); ok && notFound(err) {
+		err = m.source.findItem(ctx, mount, unescaped)
+	}
+
 	switch {
-	case sourceStatus(err) == http.StatusNotFound: // missingAtSource excludes a missing mount
+	case notFound(err):
 		m.reportRemoved(item, at)
 	case deniedAtSource(err):
 		item.problem("the source no longer lists its mount, but the token cannot confirm the removal",

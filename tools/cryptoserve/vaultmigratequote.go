@@ -44,9 +44,10 @@ func vaultPath(path string) string {
 func vaultWriteCommand(path string) string { return "vault write " + vaultPath(path) }
 
 // applianceCommand returns the start of a Vault command for the appliance. The reader's VAULT_ADDR names the source,
-// where the same command could destroy data, so a placeholder makes it fail if it is pasted unchanged.
+// where the same command could destroy data, so a placeholder makes it fail if it is pasted unchanged. An
+// agent's address would override the placeholder.
 func applianceCommand(verb, path string) string {
-	return "vault " + verb + " -address=APPLIANCE_URL " + vaultPath(path)
+	return "env -u VAULT_AGENT_ADDR vault " + verb + " -address=APPLIANCE_URL " + vaultPath(path)
 }
 
 func undeleteCommand(mount sourceMount, path string, versions []uint32) string {

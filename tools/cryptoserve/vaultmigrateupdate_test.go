@@ -168,7 +168,8 @@ func TestMigrationUndeletesTheExactSecret(t *testing.T) {
 
 func TestMigrationLimitsTheRenamedStore(t *testing.T) {
 	b := newMigrationBench(t, fakeSource(oneSecret))
-	b.run(t, exitIncomplete, "vault write -address=APPLIANCE_URL legacy/config max_versions=10", "--dry-run", "--rename", "kv=legacy")
+	b.run(t, exitIncomplete, "env -u VAULT_AGENT_ADDR vault write -address=APPLIANCE_URL legacy/config max_versions=10",
+		"--dry-run", "--rename", "kv=legacy")
 }
 
 func TestMigrationConfirmsEachRemoval(t *testing.T) {
@@ -176,12 +177,13 @@ func TestMigrationConfirmsEachRemoval(t *testing.T) {
 	mounts := []sourceMount{{Path: "kv/", Type: "kv"}, {Path: "transit/", Type: "transit"}}
 
 	for uri, c := range map[string]struct{ store, source, name string }{
-		"kv/a":           {"kv", server + "kv", "a"},
-		"kv/a%09":        {"kv", server + "kv", "a\t"},
-		"kv/a%2509":      {"kv", server + "kv", "a%09"},
-		"old/metadata/a": {"old", server + "old", "a"},
-		"old/keys/a":     {"", server + "old", "a"},
-		"transit/keys/a": {},
+		"kv/a":              {"kv", server + "kv", "a"},
+		"kv/a%09":           {"kv", server + "kv", "a\t"},
+		"kv/a%2509":         {"kv", server + "kv", "a%09"},
+		"old/metadata/a":    {"old", server + "old", "a"},
+		"old/metadata/a%09": {"old", server + "old", "a\t"},
+		"old/keys/a":        {"", server + "old", "a"},
+		"transit/keys/a":    {},
 	} {
 		for _, response := range []string{"{}", "403", "404"} {
 			m := &migration{stopped: t.Context().Err, stop: func(err error) { t.Error(err) }}
