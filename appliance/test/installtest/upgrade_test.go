@@ -91,7 +91,11 @@ func upgradeFrom(t *testing.T, r releasedPackage) {
 	if r == unnumberedRelease {
 		want = append(want, "WARNING: No current backup exists")
 	}
-	first.requireOutput(as("alice")+"cryptoserve cluster finalise "+newest, want...)
+
+	l.underLoad("the finalization", func() {
+		first.requireOutput(as("alice")+"cryptoserve cluster finalise "+newest, want...)
+		c.awaitHealthy()
+	})
 	first.requireOutput(as("alice")+"cryptoserve cluster digest", "equal")
 	l.decryptAll()
 
