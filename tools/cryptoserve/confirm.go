@@ -115,7 +115,12 @@ var errNotConfirmed = errors.New("not confirmed; nothing was changed")
 
 // promptForWord asks the user to type the given word exactly. It returns early if ctx is canceled.
 func (a *app) promptForWord(ctx context.Context, word string) error {
-	_, _ = fmt.Fprintf(a.stderr, "Type %s to confirm: ", stripControlChars(word)) // best effort
+	shown := stripControlChars(word)
+	if strings.Contains(shown, " ") {
+		shown = `"` + shown + `"`
+	}
+	_, _ = fmt.Fprintf(a.stderr, "Type %s to confirm: ", shown) // best effort
+
 	line := make(chan string, 1)
 	go func() {
 		text, _ := bufio.NewReader(io.LimitReader(a.stdin, 1024)).ReadString('\n') // a read error counts as a mismatch

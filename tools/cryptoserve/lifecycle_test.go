@@ -37,6 +37,17 @@ var cannedLifecycle = map[string]string{
 	"PUT /api/v1/keys/signer/rotation":              `{"days":90}`,
 }
 
+func TestPromptQuotesSeveralWords(t *testing.T) {
+	var screen bytes.Buffer
+	a := &app{stdin: strings.NewReader("master key 1\n"), stderr: &screen}
+
+	err := a.promptForWord(t.Context(), "master key 1")
+
+	if want := `Type "master key 1" to confirm: `; err != nil || screen.String() != want {
+		t.Errorf("got %q and %v, want %q", screen.String(), err, want)
+	}
+}
+
 // TestPromptForWord checks that only the exact word confirms.
 func TestPromptForWord(t *testing.T) {
 	for typed, want := range map[string]error{

@@ -308,7 +308,7 @@ func masterKeyDependentsView(keys wire.MasterKeys) table {
 			view = append(view, []any{m.Generation, n.Words(), n.State, n.Count, n.Ends})
 		}
 		if len(m.NeededBy) == 0 {
-			view = append(view, []any{m.Generation, "nothing"})
+			view = append(view, []any{m.Generation, "nothing in the cluster; its retirement checks the backups"})
 		}
 	}
 	return view
