@@ -606,10 +606,9 @@ func (r *restoration) checkLostRecordsReturn(after *facts, knew knowledge) {
 		case *entity.AuditHold, *keys.LegacyMaster:
 			excused = gone(d.subject)
 		case *keys.Certificate:
-			// An earlier restore left it out with its deleted context, whose name has since passed to a re-created key.
-			key := t.Context(v.Context).Transit
-			wentWithPredecessor := key != nil && key.Recreated && anyIn(r.leftOut[d.subject], knew.maybe)
-			excused = gone(d.subject) || contextGone(t, v.Context) || r.reports(v.ID+" is not restored") || wentWithPredecessor
+			// An earlier restore left it out with its deleted context. It stays deleted, whatever takes that name later.
+			leftOutEarlier := anyIn(r.leftOut[d.subject], knew.maybe)
+			excused = gone(d.subject) || contextGone(t, v.Context) || r.reports(v.ID+" is not restored") || leftOutEarlier
 		case *keys.LegacyKey:
 			excused = gone(d.subject, describe(t.LegacyMaster(v.Master)).subject) || contextGone(t, v.Context) ||
 				!after.permits[permit{describe(t.LegacyMaster(v.Master)).subject, usable}] || awaitsContext(v.Tenant, v.Context)
