@@ -125,8 +125,9 @@ test-integration: deps netdeps opensc ## Run the slow tests too; those that lack
 	$(INMEMORY) $(TIER) ./...
 
 # CI runs `make test` and then this target, with the same TEST_DEFERRED, so that no test runs twice and no binary is linked twice.
+# OMIT is a pattern of tests to leave out.
 test-deferred: deps netdeps opensc ## Run only the tests that `make test` skipped or shortened, and listed in the file TEST_DEFERRED
-	$(INMEMORY) $(GOVARS) tools/dev/deferred.sh run $(TESTJOBS) -test.timeout $(TESTTIMEOUT)
+	$(INMEMORY) $(GOVARS) tools/dev/deferred.sh run $(TESTJOBS) -test.timeout $(TESTTIMEOUT) -test.skip '$(OMIT)'
 
 # By default, every process that is built with the race detector sleeps for a second when it exits.
 RACE = $(INMEMORY) TEST_DEFERRED= TEST_SKIP_SEQUENTIAL=1 GORACE="atexit_sleep_ms=0 $${GORACE:-}" $(TIER) -race
