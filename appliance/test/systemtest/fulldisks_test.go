@@ -46,6 +46,9 @@ func testFullDisks(t *testing.T, subdirectory string, diskBytes int) {
 	nodes[1].stop()
 	nodes[1] = startMemberAgain(t, nodes[1])
 
+	// A restarted node can find room for more records, and then serves until its disk is full again.
+	loads[1].awaitStandstill(t)
+
 	for i, n := range nodes {
 		state := stateOf(n)
 		text := fmt.Sprint(state.Reasons)
