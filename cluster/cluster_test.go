@@ -43,6 +43,8 @@ func newTestClusterWith(t testing.TB, size int, adapt func(*Config)) *testCluste
 	g := &testCluster{t: t, net: clustertest.New(1), dir: t.TempDir(), nodes: map[string]*Node{}, adapt: adapt}
 	first := g.start(1, false)
 	g.awaitReady(first)
+	eventually(t, "the first node is alone", first.solo.Load) // it can become ready earlier, with a regular lease
+
 	mustPropose(t, first, statetest.Seed()...)
 	mustPropose(t, first, command.AddMember{Member: member(nodeID(1))})
 	for i := 2; i <= size; i++ {
