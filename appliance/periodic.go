@@ -152,7 +152,7 @@ func (n *node) verifyHSMKeys(ctx context.Context) {
 }
 
 // maintainLocalState runs every second. It drops the cached keys once an HSM outage has outlasted the grace period, and
-// saves what the next start needs.
+// saves the local state. It saves that again when the node stops, which may be directly after a switchover.
 func (n *node) maintainLocalState(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -160,17 +160,25 @@ func (n *node) maintainLocalState(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
+			n.saveLocalState()
 			return
 		case <-tick.C:
 		}
 
 		n.engine.Periodic.MaintainCaches()
-		n.peers.SaveMembers()
-		if err := n.peers.SaveCredentialHash(); n.isNewFailure("credential hash", err) {
-			n.log.Warn("failed to cache the hash of the force-new credential; retrying", "error", err)
-		}
-		if err := n.recordRole(); n.isNewFailure("standby", err) {
-			n.log.Warn("failed to record standby role in data directory; retrying", "error", err)
-		}
+		n.saveLocalState()
+	}
+}
+
+// saveLocalState writes the parts of the replicated state that the node needs before it can replay its Raft log.
+func (n *node) saveLocalState() {
+	n.peers.SaveMembers()
+
+	if err := n.peers.SaveCredentialHash(); n.isNewFailure("credential hash", err) {
+		n.log.Warn("failed to cache the hash of the force-new credential; retrying", "error", err)
+	}
+
+	if err := n.recordRole(); n.isNewFailure("standby", err) {
+		n.log.Warn("failed to record standby role in data directory; retrying", "error", err)
 	}
 }

@@ -103,3 +103,20 @@ func TestMinimumDestroyWait(t *testing.T) {
 		}
 	}
 }
+
+// TestStopSavesRole stops a node directly after a switchover, before the next periodic save.
+func TestStopSavesRole(t *testing.T) {
+	t.Parallel()
+	n := newDevNode(t)
+	if err := n.cfg.Dir().SetStandby(true); err != nil {
+		t.Fatal(err)
+	}
+
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	n.maintainLocalState(stopped)
+
+	if n.cfg.Dir().Standby() {
+		t.Error("the data directory of a primary node still records it as a standby")
+	}
+}
