@@ -363,6 +363,10 @@ func TestNodesAndTransfer(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "another one leads", func() bool { return !via.isLeader() && via.leader() != "" })
+		for _, n := range g.nodes {
+			eventually(t, "every node knows the new leader", func() bool { return n.leader() == via.leader() })
+		}
+
 		dead := g.follower()
 		g.net.Isolate(dead.cfg.NodeID)
 		began := time.Now()
