@@ -105,7 +105,9 @@ func (g *testCluster) completeJoin(via *Node, i int) {
 	g.t.Helper()
 	c, j := statetest.NewJoinInvitation(i, 1, statetest.ExpiryTime), statetest.NewJoin(i, 2, statetest.ExpiryTime)
 	j.Join.Node, j.Join.Name, j.Join.CommandVersion = nodeID(i), nodeID(i), command.LatestVersion()
-	mustPropose(g.t, via, c, j, statetest.JoinDecision(&j.Join, true, 3), command.CompleteJoin{ID: j.Join.ID, At: 4})
+	approve := statetest.JoinDecision(&j.Join, true, 3)
+	c.Invitation.CreatedBy, approve.By = "", "appliance" // the seed has no operator
+	mustPropose(g.t, via, c, j, approve, command.CompleteJoin{ID: j.Join.ID, At: 4})
 }
 
 func (g *testCluster) awaitReady(n *Node) {

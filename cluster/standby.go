@@ -114,11 +114,20 @@ func (n *Node) standbyLoop() {
 	n.every(n.ctx, standbyPollInterval, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 		defer cancel()
-		if n.Standby() && n.leader() == "" {
+
+		mayBeStandby := n.Standby() || n.isNonvoter() // Config.Standby can be out of date after a crash
+		if mayBeStandby && n.leader() == "" {
 			n.discoverMembers(ctx)
 		} else {
 			n.pollStandbys(ctx)
 		}
+	})
+}
+
+// isNonvoter reports whether this node's Raft configuration lists it without a vote.
+func (n *Node) isNonvoter() bool {
+	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
+		return string(s.ID) == n.cfg.NodeID && s.Suffrage == raft.Nonvoter
 	})
 }
 

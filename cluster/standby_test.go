@@ -122,6 +122,28 @@ func TestStandbyRestart(t *testing.T) {
 	})
 }
 
+// TestStandbyFindsLeaderWithoutSavedRole restarts a standby that crashed before it had saved its role, after a node that
+// it does not know has become the leader.
+func TestStandbyFindsLeaderWithoutSavedRole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, standby := newStandbyCluster(t, 1)
+		eventually(t, "the standby has the configuration", func() bool { return len(standby.servers()) == 2 })
+		g.stop(standby)
+
+		newcomer := g.join(2)
+		g.awaitVoters(2)
+		if err := newcomer.TransferLeadership(testContext(t), newcomer.cfg.NodeID); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the new node leads", newcomer.isLeader)
+
+		g.adapt = func(c *Config) { c.Seeds = []entity.Member{member(nodeID(1))} }
+		standby = g.start(standbyNode, false)
+
+		eventually(t, "the standby replicates", standby.Replicating)
+	})
+}
+
 // TestStandbyChangesRole swaps the roles of a single primary and its standby.
 func TestStandbyChangesRole(t *testing.T) {
 	testenv.Slow(t)
