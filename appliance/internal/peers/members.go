@@ -197,6 +197,10 @@ func (l *MemberList) LearnRecords(members []entity.Member) {
 func (l *MemberList) Save() error {
 	l.prune()
 	list := l.All()
+	if !l.isCurrent() {
+		l.keepSavedRemovals(list)
+	}
+
 	l.mu.Lock()
 	same := slices.EqualFunc(list, l.saved, func(a, b Member) bool {
 		return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Removed == b.Removed &&
@@ -222,5 +226,18 @@ func (l *MemberList) Save() error {
 func memberFromRecord(m *entity.Member) Member {
 	return Member{
 		ID: m.ID, Name: m.Name, Address: m.Address, Key: m.Key[:], Removed: m.Status != entity.MemberActive,
+	}
+}
+
+// keepSavedRemovals marks the members in list that membersFile has as removed. After a restart, the replicated state
+// may be a snapshot from before their removal.
+func (l *MemberList) keepSavedRemovals(list []Member) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for i, m := range list {
+		if slices.ContainsFunc(l.saved, func(saved Member) bool { return saved.ID == m.ID && saved.Removed }) {
+			list[i].Removed = true
+		}
 	}
 }

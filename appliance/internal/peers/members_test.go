@@ -2,6 +2,7 @@ package peers
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,8 @@ import (
 
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/cluster"
+	"cryptoserve/cluster/state"
+	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -59,6 +62,35 @@ func TestRemovedMembersStayRemoved(t *testing.T) {
 	}
 	if len(l.Seeds()) != 0 {
 		t.Error("a removed node is a seed")
+	}
+}
+
+// TestOnlyCurrentStateRevisesSavedRemoval restarts a node from a snapshot that is older than a member's removal.
+func TestOnlyCurrentStateRevisesSavedRemoval(t *testing.T) {
+	db := state.New()
+	statetest.MustApply(t, db, state.Apply, statetest.NewCluster(), statetest.NewMember("node_a"))
+
+	for _, current := range []bool{false, true} {
+		dir := datadir.Dir(t.TempDir())
+		l := newMemberList(dir, noView)
+		l.Learn([]Member{{ID: "node_a", Removed: true}})
+		if err := l.Save(); err != nil {
+			t.Fatal(err)
+		}
+
+		l = newMemberList(dir, func() *cluster.View { return state.NewView(db, 1) })
+		l.current = func() bool { return current }
+		if err := errors.Join(l.Load(), l.Save()); err != nil {
+			t.Fatal(err)
+		}
+
+		l, err := OpenMemberList(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := l.wasRemoved("node_a"), !current; got != want {
+			t.Errorf("the state is current: %t; saved as removed: got %t, want %t", current, got, want)
+		}
 	}
 }
 
