@@ -152,7 +152,7 @@ func (n *node) verifyHSMKeys(ctx context.Context) {
 }
 
 // maintainLocalState runs every second. It drops the cached keys once an HSM outage has outlasted the grace period, and
-// saves the local state. It saves that again when the node stops, which may be directly after a switchover.
+// saves what the next start needs. It also saves when the node stops, so that a change in the last second is not lost.
 func (n *node) maintainLocalState(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -175,10 +175,10 @@ func (n *node) saveLocalState() {
 	n.peers.SaveMembers()
 
 	if err := n.peers.SaveCredentialHash(); n.isNewFailure("credential hash", err) {
-		n.log.Warn("failed to cache the hash of the force-new credential; retrying", "error", err)
+		n.log.Warn("failed to cache the hash of the force-new credential", "error", err)
 	}
 
 	if err := n.recordRole(); n.isNewFailure("standby", err) {
-		n.log.Warn("failed to record standby role in data directory; retrying", "error", err)
+		n.log.Warn("failed to record standby role in data directory", "error", err)
 	}
 }

@@ -104,7 +104,7 @@ func TestMinimumDestroyWait(t *testing.T) {
 	}
 }
 
-// TestStopSavesRole stops a node directly after a switchover, before the next periodic save.
+// TestStopSavesRole stops a node whose saved role is out of date, before the next periodic save.
 func TestStopSavesRole(t *testing.T) {
 	t.Parallel()
 	n := newDevNode(t)
