@@ -28,7 +28,7 @@ func PromoteDrill(
 	repeated := cfg.InDrill()
 	if !repeated && !dir.Standby() {
 		return errors.New("this node is not a standby; run the drill on a standby, or see runbooks/drill.md. If this " +
-			"node became a standby recently or while it was down, first start it and let it catch up")
+			"node became a standby recently or while it was down, start it, let it catch up, stop it and retry")
 	}
 	if err := beginDrill(&cfg, datadir.Drill{Clients: clients}); err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// standbyPollInterval is how often a node asks each standby for its status, and how often a standby without a leader
-	// asks its peers for the member list.
+	// standbyPollInterval is how often a node asks each standby for its status, and how often a non-voter without a
+	// leader asks its peers for the member list.
 	standbyPollInterval = 500 * time.Millisecond
 	// standbyStatusLifetime is how long the result of a poll is used. It covers two polls that time out.
 	standbyStatusLifetime = 3 * rpcTimeout
@@ -109,7 +109,7 @@ func (n *Node) extendBatch(to raft.ServerID, q *raft.AppendEntriesRequest) {
 	}
 }
 
-// standbyLoop monitors the standbys. On a standby without a leader, it looks for the leader instead.
+// standbyLoop monitors the standbys. On a standby or other non-voter without a leader, it looks for the leader instead.
 func (n *Node) standbyLoop() {
 	n.every(n.ctx, standbyPollInterval, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
@@ -124,7 +124,7 @@ func (n *Node) standbyLoop() {
 	})
 }
 
-// isNonvoter reports whether this node's Raft configuration lists it without a vote.
+// isNonvoter reports whether this node's Raft configuration lists it as a non-voter.
 func (n *Node) isNonvoter() bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
 		return string(s.ID) == n.cfg.NodeID && s.Suffrage == raft.Nonvoter
@@ -162,7 +162,7 @@ func (n *Node) standbyStatus(ctx context.Context, id string) entity.NodeStatus {
 }
 
 // discoverMembers asks the known members for their member lists, and keeps the one from the newest log. The leader may
-// have joined while this standby was down, and the standby accepts no connections from a node that it does not know.
+// have joined while this node was down, and this node accepts no connections from one that it does not know.
 func (n *Node) discoverMembers(ctx context.Context) {
 	ids := slices.Concat(n.seedIDs(), n.activeIDs())
 	slices.Sort(ids)

@@ -122,12 +122,15 @@ func TestStandbyRestart(t *testing.T) {
 	})
 }
 
-// TestStandbyFindsLeaderWithoutSavedRole restarts a standby that crashed before it had saved its role, after a node that
-// it does not know has become the leader.
+// TestStandbyFindsLeaderWithoutSavedRole restarts a standby without Config.Standby, as after a crash, once a node that it
+// does not know has become the leader.
 func TestStandbyFindsLeaderWithoutSavedRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, standby := newStandbyCluster(t, 1)
-		eventually(t, "the standby has the configuration", func() bool { return len(standby.servers()) == 2 })
+		eventually(t, "the standby has the configuration", standby.isNonvoter)
+		if standby.storage.Newest() != nil {
+			t.Fatal("a snapshot would supply the role")
+		}
 		g.stop(standby)
 
 		newcomer := g.join(2)

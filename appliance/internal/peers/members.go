@@ -17,7 +17,7 @@ import (
 )
 
 // membersFile caches the member list, so that a node can find its peers before it has replayed its Raft log or, after a
-// join, received one. It contains no secrets. The replicated state takes precedence once it is available.
+// join, received one. It contains no secrets. See MemberList for its precedence.
 const membersFile = "members.json"
 
 // maxMembers limits the members that a node learns from its peers. It far exceeds the size of any cluster.
@@ -33,8 +33,8 @@ type Member struct {
 }
 
 // MemberList looks up cluster members in the replicated state. If a node is not found and the state may be stale,
-// MemberList falls back to the members that were saved on disk or learned from peers. A removed member is never
-// reinstated.
+// MemberList falls back to the members that were saved on disk or learned from peers. A peer's report never
+// reinstates a removed member.
 type MemberList struct {
 	path string
 	view func() *cluster.View // nil while there is no state
@@ -196,8 +196,10 @@ func (l *MemberList) LearnRecords(members []entity.Member) {
 // Save writes membersFile if the list has changed.
 func (l *MemberList) Save() error {
 	l.prune()
+
+	current := l.isCurrent() // before All, because the node may catch up in between
 	list := l.All()
-	if !l.isCurrent() {
+	if !current {
 		l.keepSavedRemovals(list)
 	}
 
