@@ -33,6 +33,8 @@ type fsm struct {
 
 	// onApplied, if not nil, receives the applied index after each batch.
 	onApplied func(index uint64)
+	// onClusterChanged, if not nil, receives the state after a change of the cluster record or a member record.
+	onClusterChanged func(*state.View)
 
 	fence     *fence.Fence
 	longLease time.Duration // the lease from protocol version 8
@@ -227,6 +229,10 @@ func (f *fsm) clusterChanged(v *state.View) {
 		f.fence.Revoke()
 	}
 	f.signalMembersChanged()
+
+	if f.onClusterChanged != nil { // may wait for the disk
+		f.onClusterChanged(v)
+	}
 }
 
 func (f *fsm) signalMembersChanged() {

@@ -47,6 +47,7 @@ func (n *Node) reconcileLoop() {
 		n.lag.sample(n.View().Applied(), time.Now())
 		n.updateConnections(&r, r.hadLease && !before)
 		n.noteWarmStart()
+		n.retryRemovals()
 		if err := n.reconcileForks(); err != nil {
 			n.cfg.raftLog().Warn("failed to delete the fork marker", "error", err.Error())
 		}

@@ -94,10 +94,14 @@ func (n *Node) recordAddressChange(id, address string) {
 	}
 }
 
-// member returns a member record, or nil. A node that has just started has a stale or empty state, so it falls back to
-// Config.Seeds and to the members that peers reported. Once the node holds a lease, it uses only the replicated state.
-// Otherwise a compromised peer could report fake members, and they would still be accepted after that peer was removed.
+// member returns a member record, or nil if the member is unknown or Removed. A node that has just started has a stale
+// or empty state, so it falls back to Config.Seeds and to the members that peers reported. Once the node holds a lease,
+// it uses only the replicated state. Otherwise a compromised peer could report fake members, and they would still be
+// accepted after that peer was removed.
 func (n *Node) member(id string) *entity.Member {
+	if n.Removed(id) {
+		return nil
+	}
 	if m := n.View().Member(id); m != nil {
 		return m
 	}

@@ -82,6 +82,7 @@ type Node struct {
 	rebuilding  bool          // this is the first start after Rebuild
 
 	appliedBefore uint64 // highest log index that the node applied in its earlier runs
+	removals      appliedRemovals
 	lag           lagTracker
 
 	reviewedWrites writesAt // the latest result of appliedWrites; guarded by fsm.writeMu
@@ -153,6 +154,7 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 	n.fsm.onApplied, n.fsm.disk, n.fsm.stop = n.storage.SetApplied, n.storage, n.fail
+	n.fsm.onClusterChanged = n.recordRemovals
 	if n.storage.HasObsoleteData() {
 		n.fsm.pendingPurges.Add(1)
 	}
@@ -212,9 +214,15 @@ func newNode(cfg Config) (*Node, error) {
 			return nil, err
 		}
 	}
+	removals, err := storage.ReadRemovals(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+
 	n := &Node{cfg: cfg, net: cfg.Network, closed: make(chan struct{}), raftStopped: make(chan struct{}), commitAnnouncements: make(chan struct{}, 1),
 		snapshotLock: make(chan struct{}, 1)}
 	n.ctx, n.stop = context.WithCancel(context.Background())
+	n.removals.latest.Store(&removals)
 	n.renewal.history = stamp.NewHistory()
 	n.fsm = newFSM(cfg.NodeID, cfg.Clock, keys)
 	n.fsm.closed = n.closed

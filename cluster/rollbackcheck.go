@@ -167,9 +167,9 @@ func voterIDs(servers []raft.Server) []string {
 
 // seedIDs returns the sorted IDs of this node and of the members in Config.Seeds that have not been removed.
 func (n *Node) seedIDs() []string {
-	ids, view := []string{n.cfg.NodeID}, n.View()
+	ids := []string{n.cfg.NodeID}
 	for _, m := range n.cfg.Seeds {
-		if r := view.Member(m.ID); m.ID != n.cfg.NodeID && (r == nil || r.Status != entity.MemberRemoved) {
+		if m.ID != n.cfg.NodeID && !n.Removed(m.ID) {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -227,7 +227,9 @@ func (n *Node) serveCompareLogs(ctx context.Context, from string, c compareLogsR
 		Now: n.raft.CurrentTerm(), Term: end.Term, Index: end.Index, Missed: missed, Voters: voterIDs(n.servers()), Gap: gap,
 	}
 	for _, m := range n.View().ActiveMembers() {
-		r.Members = append(r.Members, *m)
+		if !n.Removed(m.ID) {
+			r.Members = append(r.Members, *m)
+		}
 	}
 	return r, nil
 }

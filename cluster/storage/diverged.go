@@ -17,7 +17,7 @@ const (
 	// divergedFile exists once the node's state is known to differ from the majority's. It holds the log index of the
 	// comparison, in decimal. It has no MAC, because any content stops the node.
 	divergedFile = "diverged"
-	// rebuildFile marks the empty directory that SetAside leaves, until a log is created in it.
+	// rebuildFile marks the directory that SetAside leaves, until a log is created in it.
 	rebuildFile = "rebuild"
 )
 
@@ -49,8 +49,9 @@ func readMarker(dir, name string) (uint64, error) {
 // ClearDiverged undoes MarkDiverged.
 func ClearDiverged(dir string) error { return removeMarker(dir, divergedFile) }
 
-// SetAside renames a directory that MarkDiverged has marked, and returns its new path. It leaves an empty directory for
-// which Rebuilding is true. If it is interrupted, a second call completes it, and returns a pattern for the path.
+// SetAside renames a directory that MarkDiverged has marked, and returns its new path. It leaves a directory that holds
+// only the Removals, and for which Rebuilding is true. If it is interrupted, a second call completes it, and returns a
+// pattern for the path.
 func SetAside(dir string, now time.Time) (aside string, err error) {
 	fresh, prefix := dir+newSuffix, dir+".diverged-"
 	aside = prefix + "*"
@@ -87,11 +88,13 @@ func moveAside(dir, fresh, aside string) error {
 	if err := atomicfile.Replace(filepath.Join(fresh, rebuildFile), nil); err != nil {
 		return err
 	}
+	if err := copyRemovals(dir, fresh); err != nil {
+		return err
+	}
 	return os.Rename(dir, aside)
 }
 
-// Rebuilding reports whether dir is the empty directory that SetAside left. It must not be bootstrapped as a new
-// cluster.
+// Rebuilding reports whether dir is the directory that SetAside left. It must not be bootstrapped as a new cluster.
 func Rebuilding(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, rebuildFile))
 	return !errors.Is(err, fs.ErrNotExist)

@@ -56,6 +56,7 @@ type Config struct {
 
 // Store is a node's open Raft directory. It is safe for concurrent use.
 type Store struct {
+	dir      string
 	lock     *filelock.Lock
 	bolt     *raftboltdb.BoltStore
 	mark     *highWaterMark
@@ -90,7 +91,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	if err := atomicfile.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the Raft directory: %w", err)
 	}
-	s := &Store{shutdown: shutdownMarker{filepath.Join(cfg.Dir, shutdownFile), cfg.Keys}}
+	s := &Store{dir: cfg.Dir, shutdown: shutdownMarker{filepath.Join(cfg.Dir, shutdownFile), cfg.Keys}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.Close())

@@ -33,11 +33,15 @@ type Member struct {
 }
 
 // MemberList looks up cluster members in the replicated state. If a node is not found and the state may be stale,
-// MemberList falls back to the members that were saved on disk or learned from peers. A peer's report never
-// reinstates a removed member.
+// MemberList falls back to the members that were saved on disk or learned from peers. Neither a restart nor a peer's
+// report reinstates a member whose removal this node has applied.
 type MemberList struct {
-	path string
-	view func() *cluster.View // nil while there is no state
+	path    string
+	raftDir string
+	view    func() *cluster.View // nil while there is no state
+	// node returns nil until the replicated state is open. Until then, savedRemovals stands in for Node.Removed.
+	node          func() *cluster.Node
+	savedRemovals cluster.Removals
 	// current reports whether the replicated state is up to date, in which case it is authoritative. If current is nil,
 	// the state is always treated as possibly stale.
 	current func() bool
@@ -48,7 +52,10 @@ type MemberList struct {
 }
 
 func newMemberList(dir datadir.Dir, view func() *cluster.View) *MemberList {
-	return &MemberList{path: dir.Path(membersFile), view: view, known: map[string]Member{}}
+	return &MemberList{
+		path: dir.Path(membersFile), raftDir: dir.RaftDir(), view: view, node: func() *cluster.Node { return nil },
+		known: map[string]Member{},
+	}
 }
 
 // OpenMemberList reads the member list of a node whose replicated state is not open.
@@ -57,8 +64,12 @@ func OpenMemberList(dir datadir.Dir) (*MemberList, error) {
 	return l, l.Load()
 }
 
-// Load reads the saved members, if there are any. It must precede any other use of the list.
-func (l *MemberList) Load() error {
+// Load reads the saved members and removals, if there are any. It must precede any other use of the list.
+func (l *MemberList) Load() (err error) {
+	if l.savedRemovals, err = cluster.ReadRemovals(l.raftDir); err != nil {
+		return err
+	}
+
 	raw, err := os.ReadFile(l.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -79,19 +90,34 @@ func (l *MemberList) Load() error {
 
 // Find returns an active member. It uses the cached list only if the replicated state lacks the member and may be stale.
 func (l *MemberList) Find(id string) (Member, bool) {
+	e, ok := l.lookUp(id)
+	e.Removed = e.Removed || l.removalApplied(id)
+	return e, ok && !e.Removed
+}
+
+// lookUp returns a member from the replicated state or the cached list. It may have been removed.
+func (l *MemberList) lookUp(id string) (Member, bool) {
 	if v := l.view(); v != nil {
 		if m := v.Member(id); m != nil {
-			e := memberFromRecord(m)
-			return e, !e.Removed
+			return memberFromRecord(m), true
 		}
 	}
 	if l.isCurrent() {
 		return Member{}, false
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e, ok := l.known[id]
-	return e, ok && !e.Removed
+	return e, ok
+}
+
+// removalApplied reports whether this node has applied a member's removal, even if its state is older since a restart.
+func (l *MemberList) removalApplied(id string) bool {
+	if node := l.node(); node != nil {
+		return node.Removed(id)
+	}
+	return l.savedRemovals.Pending(id, 0)
 }
 
 // wasRemoved reports whether the cached list has a member as removed. After a restart, the cache can be newer than the
@@ -147,6 +173,7 @@ func (l *MemberList) All() []Member {
 	}
 	list := make([]Member, 0, len(entries))
 	for _, e := range entries {
+		e.Removed = e.Removed || l.removalApplied(e.ID)
 		list = append(list, e)
 	}
 	slices.SortFunc(list, func(a, b Member) int {
@@ -197,12 +224,7 @@ func (l *MemberList) LearnRecords(members []entity.Member) {
 func (l *MemberList) Save() error {
 	l.prune()
 
-	current := l.isCurrent() // before All, because the node may catch up in between
 	list := l.All()
-	if !current {
-		l.keepSavedRemovals(list)
-	}
-
 	l.mu.Lock()
 	same := slices.EqualFunc(list, l.saved, func(a, b Member) bool {
 		return a.ID == b.ID && a.Name == b.Name && a.Address == b.Address && a.Removed == b.Removed &&
@@ -228,18 +250,5 @@ func (l *MemberList) Save() error {
 func memberFromRecord(m *entity.Member) Member {
 	return Member{
 		ID: m.ID, Name: m.Name, Address: m.Address, Key: m.Key[:], Removed: m.Status != entity.MemberActive,
-	}
-}
-
-// keepSavedRemovals marks the members in list that membersFile has as removed. After a restart, the replicated state
-// may be a snapshot from before their removal.
-func (l *MemberList) keepSavedRemovals(list []Member) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	for i, m := range list {
-		if slices.ContainsFunc(l.saved, func(saved Member) bool { return saved.ID == m.ID && saved.Removed }) {
-			list[i].Removed = true
-		}
 	}
 }

@@ -65,32 +65,36 @@ func TestRemovedMembersStayRemoved(t *testing.T) {
 	}
 }
 
-// TestOnlyCurrentStateRevisesSavedRemoval restarts a node from a snapshot that is older than a member's removal.
-func TestOnlyCurrentStateRevisesSavedRemoval(t *testing.T) {
+// TestInvariant04RemovalSurvivesRestart restarts a node whose saved member list and state precede a removal.
+func TestInvariant04RemovalSurvivesRestart(t *testing.T) {
 	db := state.New()
 	statetest.MustApply(t, db, state.Apply, statetest.NewCluster(), statetest.NewMember("node_a"))
+	staleView := func() *cluster.View { return state.NewView(db, 1) }
 
-	for _, current := range []bool{false, true} {
-		dir := datadir.Dir(t.TempDir())
-		l := newMemberList(dir, noView)
-		l.Learn([]Member{{ID: "node_a", Removed: true}})
-		if err := l.Save(); err != nil {
-			t.Fatal(err)
-		}
+	for name, view := range map[string]func() *cluster.View{"no state": noView, "stale state": staleView} {
+		t.Run(name, func(t *testing.T) {
+			dir := datadir.Dir(t.TempDir())
+			before := newMemberList(dir, noView)
+			before.Learn([]Member{memberAt("node_a", "a:8444", 1), memberAt("node_b", "b:8444", 2)})
+			removals := []byte(`{"index":2,"members":["node_a"]}`)
+			err := errors.Join(before.Save(), os.Mkdir(dir.RaftDir(), 0o700),
+				os.WriteFile(filepath.Join(dir.RaftDir(), "removals"), removals, 0o600))
+			if err != nil {
+				t.Fatal(err)
+			}
 
-		l = newMemberList(dir, func() *cluster.View { return state.NewView(db, 1) })
-		l.current = func() bool { return current }
-		if err := errors.Join(l.Load(), l.Save()); err != nil {
-			t.Fatal(err)
-		}
+			l := newMemberList(dir, view)
+			if err := l.Load(); err != nil {
+				t.Fatal(err)
+			}
 
-		l, err := OpenMemberList(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, want := l.wasRemoved("node_a"), !current; got != want {
-			t.Errorf("the state is current: %t; saved as removed: got %t, want %t", current, got, want)
-		}
+			if _, ok := l.Key("node_a"); ok {
+				t.Error("the removed member is accepted")
+			}
+			if seeds := l.Seeds(); len(seeds) != 1 || seeds[0].ID != "node_b" {
+				t.Errorf("seeds: got %+v, want only node_b", seeds)
+			}
+		})
 	}
 }
 
@@ -123,7 +127,8 @@ func TestDamagedMemberList(t *testing.T) {
 	if _, err := OpenMemberList(datadir.Dir(dir)); err == nil || !strings.Contains(err.Error(), "delete this file") {
 		t.Errorf("OpenMemberList: got %v, want an error that advises deleting the file", err)
 	}
-	l := &MemberList{view: noView, known: map[string]Member{"node_a": {ID: "node_a", Key: []byte{1}}}}
+	l := newMemberList(datadir.Dir(dir), noView)
+	l.Learn([]Member{{ID: "node_a", Key: []byte{1}}})
 	if _, ok := l.Key("node_a"); ok {
 		t.Error("a member with half a key is accepted")
 	}

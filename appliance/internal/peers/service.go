@@ -76,6 +76,7 @@ func New(c Config) *Service {
 	s.supersession.record.Store(&datadir.Supersession{})
 	s.supersession.stopped = make(chan struct{})
 	s.members = newMemberList(c.Dir, s.view)
+	s.members.node = c.Cluster
 	methodMembers.Handle(s, func(context.Context, string, None) ([]Member, error) { return s.members.All(), nil })
 	methodAuthority.Handle(s, func(context.Context, string, None) ([]byte, error) { return s.pki.CABytes(), nil })
 	methodSpent.Handle(s, s.handleSpent)

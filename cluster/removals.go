@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"cryptoserve/cluster/state"
+	"cryptoserve/cluster/storage"
+	"cryptoserve/engine/record/entity"
+)
+
+// Removals lists the members whose removal a node has applied.
+type Removals = storage.Removals
+
+// ReadRemovals returns the removals in a Raft directory. Once the node is open, use Node.Removed instead.
+func ReadRemovals(dir string) (Removals, error) { return storage.ReadRemovals(dir) }
+
+// appliedRemovals keeps removals in force while the state is older than they are. A node starts from a snapshot and
+// replays its log only once a leader confirms it, so without a quorum it would accept a removed member indefinitely.
+type appliedRemovals struct {
+	latest  atomic.Pointer[Removals] // never nil
+	saveMu  sync.Mutex
+	unsaved atomic.Bool // the last attempt to save failed
+}
+
+// Removed reports whether this node has applied a member's removal, in this run or an earlier one.
+func (n *Node) Removed(id string) bool {
+	v := n.View()
+	if m := v.Member(id); m != nil && m.Status == entity.MemberRemoved {
+		return true
+	}
+	return n.removals.latest.Load().Pending(id, v.Applied())
+}
+
+// recordRemovals saves the removed members of a new state, if they have changed. The state machine calls it before it
+// reports the state as applied, so a removal is on disk by the time its proposal returns.
+func (n *Node) recordRemovals(v *state.View) {
+	next := Removals{Index: v.Applied()}
+	for _, m := range v.Members() {
+		if m.Status == entity.MemberRemoved {
+			next.Members = append(next.Members, m.ID)
+		}
+	}
+
+	latest := n.removals.latest.Load()
+	replaying := next.Index < latest.Index
+	if replaying || slices.Equal(next.Members, latest.Members) {
+		return
+	}
+
+	n.removals.latest.Store(&next)
+	if err := n.saveRemovals(); err != nil {
+		n.cfg.raftLog().Warn("failed to save the list of removed nodes; will retry", "error", err.Error())
+	}
+}
+
+// retryRemovals repeats a save that has failed.
+func (n *Node) retryRemovals() {
+	if n.removals.unsaved.Load() {
+		_ = n.saveRemovals() // recordRemovals has logged the failure
+	}
+}
+
+func (n *Node) saveRemovals() error {
+	n.removals.saveMu.Lock()
+	defer n.removals.saveMu.Unlock()
+
+	err := n.storage.SaveRemovals(*n.removals.latest.Load())
+	n.removals.unsaved.Store(err != nil)
+	return err
+}

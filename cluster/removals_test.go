@@ -1,0 +1,146 @@
+package cluster
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"cryptoserve/cluster/storage"
+	"cryptoserve/engine/record/command"
+)
+
+// TestInvariant04RemovalSurvivesRestart restarts nodes without a quorum, from snapshots that precede a removal.
+func TestInvariant04RemovalSurvivesRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newTestCluster(t, 3)
+		gone := nodeID(3)
+		for _, n := range g.nodes {
+			if err := n.Snapshot(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		mustPropose(t, g.nodes[nodeID(1)], command.RemoveMember{ID: gone, At: 9})
+		g.stop(g.nodes[gone])
+		g.awaitVoters(2)
+
+		g.net.Isolate(nodeID(1))
+		for _, i := range []int{1, 2, 1, 2} { // the first start must not erase the removal
+			g.stop(g.nodes[nodeID(i)])
+			n := g.start(i, false)
+			synctest.Wait()
+
+			assertRejectsStaleMember(t, n, gone, nodeID(3-i))
+		}
+
+		g.net.Heal()
+		g.awaitVoters(2)
+	})
+}
+
+// assertRejectsStaleMember checks that n rejects gone, although its state has that member as active, and accepts peer.
+func assertRejectsStaleMember(t *testing.T, n *Node, gone, peer string) {
+	t.Helper()
+	if !slices.Contains(n.activeIDs(), gone) {
+		t.Fatal("the state does not precede the removal")
+	}
+
+	if _, ok := n.Member(gone); ok {
+		t.Error("the removed member is accepted")
+	}
+	if _, ok := n.Address(gone); ok {
+		t.Error("the removed member has an address")
+	}
+	if _, err := n.serve(testContext(t), gone, methodStatus, mustMarshal(t, struct{}{})); err == nil {
+		t.Error("the removed member's call is answered")
+	}
+
+	if _, ok := n.Member(peer); !ok {
+		t.Error("the remaining member is rejected")
+	}
+	response, err := n.serveCompareLogs(testContext(t), peer, compareLogsRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range response.Members {
+		if m.ID == gone {
+			t.Error("the removed member is reported to a peer")
+		}
+	}
+}
+
+// TestRemovalIsSavedAfterDiskFault checks that a node that cannot save a removal applies it anyway, and saves it later.
+func TestRemovalIsSavedAfterDiskFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newTestCluster(t, 3)
+		n, gone := g.nodes[nodeID(1)], nodeID(3)
+		obstacle := filepath.Join(n.cfg.Dir, "removals")
+		if err := os.Mkdir(obstacle, 0o700); err != nil {
+			t.Fatal(err)
+		}
+
+		mustPropose(t, n, command.RemoveMember{ID: gone, At: 9})
+		g.stop(g.nodes[gone])
+		g.awaitVoters(2)
+
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the removal is saved", func() bool {
+			saved, err := ReadRemovals(n.cfg.Dir)
+			return err == nil && saved.Pending(gone, 0)
+		})
+	})
+}
+
+// TestStateOverridesWrongRemoval checks that a wrong file does not lock a member out of a node that has caught up.
+func TestStateOverridesWrongRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newTestCluster(t, 3)
+		n := g.nodes[nodeID(2)]
+		if err := n.storage.SaveRemovals(Removals{Index: n.View().Applied(), Members: []string{nodeID(3)}}); err != nil {
+			t.Fatal(err)
+		}
+
+		g.stop(n)
+		n = g.start(2, false)
+		g.awaitReady(n)
+
+		if _, ok := n.Member(nodeID(3)); !ok {
+			t.Error("an active member is rejected")
+		}
+	})
+}
+
+func TestRebuildKeepsRemovals(t *testing.T) {
+	cfg := testConfig(t, filepath.Join(t.TempDir(), "raft"))
+	n := mustOpen(t, cfg)
+	if err := n.storage.SaveRemovals(Removals{Index: 99, Members: []string{"gone"}}); err != nil {
+		t.Fatal(err)
+	}
+	mustClose(t, n)
+	if err := storage.MarkDiverged(cfg.Dir, 1); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := Rebuild(cfg.Dir); err != nil {
+		t.Fatal(err)
+	}
+
+	if saved, err := ReadRemovals(cfg.Dir); err != nil || !saved.Pending("gone", 0) {
+		t.Errorf("got %+v, %v, want the removal of gone", saved, err)
+	}
+}
+
+func TestCorruptRemovals(t *testing.T) {
+	cfg := testConfig(t, t.TempDir())
+	if err := os.WriteFile(filepath.Join(cfg.Dir, "removals"), []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := openFails(t, cfg); !strings.Contains(err.Error(), "delete this file") {
+		t.Errorf("got %v, want an error that advises deleting the file", err)
+	}
+}
