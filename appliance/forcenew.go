@@ -28,8 +28,8 @@ func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out
 	if err := rejectDrill(&cfg); err != nil {
 		return err
 	}
-	check := func(n *node, view *cluster.View) error {
-		if err := n.checkForceNew(ctx, view); err != nil {
+	check := func(n *node, view *cluster.View, voters int) error {
+		if err := n.checkForceNew(ctx, view, voters); err != nil {
 			return err
 		}
 		_, err := io.WriteString(out, n.unseenWrites(ctx, view))
@@ -74,7 +74,8 @@ func recoveryEffects(before *entity.Cluster, finalized uint32) string {
 // state to the "check" callback, and changes nothing if the callback returns an error. It also returns the text of
 // recoveryEffects.
 func forceNew(
-	ctx context.Context, cfg config.Config, credentialFile string, log *slog.Logger, check func(*node, *cluster.View) error,
+	ctx context.Context, cfg config.Config, credentialFile string, log *slog.Logger,
+	check func(n *node, view *cluster.View, voters int) error,
 ) (_ *cluster.Recovered, effects string, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, "", err
@@ -126,11 +127,11 @@ func forceNew(
 		return cluster.Recover(cluster.Config{
 			Dir: n.cfg.Dir().RaftDir(), Outside: string(cfg.Dir()), NodeID: n.identity.NodeID,
 			ClusterID: n.identity.ClusterID, StorageKey: key, Covers: n.storageKeys, Log: log.With("part", "cluster"),
-		}, func(view *cluster.View) error {
+		}, func(view *cluster.View, voters int) error {
 			if err := checkForceNewCredential(view, credential); err != nil {
 				return err
 			}
-			if err := check(n, view); err != nil {
+			if err := check(n, view, voters); err != nil {
 				return err
 			}
 			if !cfg.InDrill() { // without this record, the node never contacts the removed members
@@ -187,13 +188,16 @@ func checkForceNewCredential(view *cluster.View, credential sensitive.Bytes) err
 	return nil
 }
 
-// checkForceNew returns an error if this node is a standby, or if a majority of the primary nodes is reachable.
-func (n *node) checkForceNew(ctx context.Context, view *cluster.View) error {
+// checkForceNew returns an error if this node is a standby, or if the reachable primary nodes form a quorum.
+func (n *node) checkForceNew(ctx context.Context, view *cluster.View, voters int) error {
 	if self := view.Member(n.identity.NodeID); self != nil && self.Standby {
 		return errors.New("this node is a standby; use " +
 			"'cryptoserved cluster promote --config FILE --credential FILE', as described in runbooks/standby.md")
 	}
-	if alive, members := n.peers.CountReachable(ctx, view); alive >= members/2+1 {
+
+	alive, members := n.peers.CountReachable(ctx, view)
+	quorum := max(members, voters)/2 + 1 // a removed member stays a voter until Raft's configuration changes
+	if alive >= quorum {
 		return fmt.Errorf("%d of %d nodes, including this one, are available: the cluster still has a quorum; "+
 			"start this node normally",
 			alive, members)

@@ -18,6 +18,10 @@ type Recovered struct {
 	Removed []string // IDs of the removed members, sorted
 }
 
+// RecoverCheck decides whether Recover may proceed. It receives the node's latest state and the number of voters in its
+// latest Raft configuration, which can still include a removed member.
+type RecoverCheck func(view *View, voters int) error
+
 // Recover forces a new single-node cluster after permanent quorum loss. The node must be stopped, and it becomes the
 // leader at its next start. All other members are removed permanently and can rejoin only as new nodes.
 //
@@ -31,13 +35,12 @@ type Recovered struct {
 //
 // Recover is atomic across crashes and can be repeated.
 //
-// Unless the "check" callback is nil, Recover first passes it the node's latest state. If the callback returns an
-// error, Recover changes nothing and returns that error.
-func Recover(cfg Config, check func(*View) error) (*Recovered, error) {
+// Unless check is nil, Recover first calls it. If it returns an error, Recover changes nothing and returns that error.
+func Recover(cfg Config, check RecoverCheck) (*Recovered, error) {
 	var rejected error
-	r, err := forceNewCluster(cfg, func(v *View) error {
+	r, err := forceNewCluster(cfg, func(view *View, voters int) error {
 		if check != nil {
-			rejected = check(v)
+			rejected = check(view, voters)
 		}
 		return rejected
 	})
@@ -47,7 +50,7 @@ func Recover(cfg Config, check func(*View) error) (*Recovered, error) {
 	return r, err
 }
 
-func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err error) {
+func forceNewCluster(cfg Config, check RecoverCheck) (_ *Recovered, err error) {
 	cfg.Network = nil
 	n, err := newNode(cfg)
 	if err != nil {
@@ -65,7 +68,11 @@ func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err err
 	if err != nil {
 		return nil, err
 	}
-	if err := check(n.View()); err != nil {
+	servers, err := storedServers(s)
+	if err != nil {
+		return nil, err
+	}
+	if err := check(n.View(), countVoters(servers)); err != nil {
 		return nil, err
 	}
 	r := &Recovered{Index: last.Index + 1}
@@ -81,7 +88,30 @@ func forceNewCluster(cfg Config, check func(*View) error) (_ *Recovered, err err
 	if err := n.writeRecoverySnapshot(s, r.Index, last.Term); err != nil {
 		return nil, err
 	}
-	return r, errors.Join(storage.ClearDiverged(cfg.Dir), storage.ClearFork(cfg.Dir))
+	return r, errors.Join(s.SaveRemovals(removalsIn(n.View())), storage.ClearDiverged(cfg.Dir), storage.ClearFork(cfg.Dir))
+}
+
+// storedServers returns the servers of the latest Raft configuration in a stopped node's log or snapshot.
+func storedServers(s *storage.Store) ([]raft.Server, error) {
+	var snapshot raft.SnapshotMeta
+	if newest := s.Newest(); newest != nil {
+		snapshot = *newest
+	}
+
+	end, err := s.Logs().LastIndex()
+	if err != nil {
+		return nil, err
+	}
+	for i := end; i > snapshot.Index; i-- {
+		var l raft.Log
+		if err := s.Logs().GetLog(i, &l); err != nil {
+			return nil, err
+		}
+		if l.Type == raft.LogConfiguration {
+			return raft.DecodeConfiguration(l.Data).Servers, nil
+		}
+	}
+	return snapshot.Configuration.Servers, nil
 }
 
 // replay loads the latest snapshot, applies all later entries and returns the index and term of the last one.

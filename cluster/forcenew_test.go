@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/cluster/storage"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -47,7 +48,7 @@ func TestRecover(t *testing.T) {
 		}
 		mustClose(t, survivor)
 		dryRun := errors.New("nothing was changed")
-		if _, err := Recover(g.configOf(survivor), func(*View) error { return dryRun }); err == nil || err.Error() != dryRun.Error() {
+		if _, err := Recover(g.configOf(survivor), func(*View, int) error { return dryRun }); err == nil || err.Error() != dryRun.Error() {
 			t.Fatalf("got %v, want only the error of the check", err)
 		}
 		for range 2 { // Recover can be repeated
@@ -79,6 +80,36 @@ func TestRecover(t *testing.T) {
 		g.join(4)
 		g.awaitVoters(2)
 		g.assertEqualDigests()
+	})
+}
+
+// TestRecoverDuringRemoval loses the quorum of two voters between a removal and the change of the Raft configuration.
+func TestRecoverDuringRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newTestCluster(t, 2)
+		survivor, gone := g.leader(), g.follower()
+		g.kill(gone)
+		if _, err := survivor.Propose(testContext(t), command.RemoveMember{ID: gone.cfg.NodeID, At: 9}); err == nil {
+			t.Fatal("the removal was committed without a quorum")
+		}
+		g.stop(survivor)
+
+		for _, wantVoters := range []int{2, 1} { // from the log, and then from the snapshot of the first recovery
+			_, err := Recover(g.configOf(survivor), func(view *View, voters int) error {
+				if active := len(view.ActiveMembers()); active != 1 || voters != wantVoters {
+					t.Errorf("got %d members and %d voters, want 1 and %d", active, voters, wantVoters)
+				}
+				return nil
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if saved, err := ReadRemovals(survivor.cfg.Dir); err != nil || !saved.Pending(gone.cfg.NodeID, 0) {
+			t.Errorf("saved removals: got %+v, %v, want the other node", saved, err)
+		}
+		g.awaitReady(g.start(nodeNumber(survivor), false))
 	})
 }
 

@@ -424,6 +424,7 @@ func (n *Node) close() error {
 		}
 	}
 	n.loops.Wait()
+	n.retryRemovals()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	release, err := n.lockSnapshots(ctx)

@@ -33,17 +33,20 @@ func (n *Node) Removed(id string) bool {
 	return n.removals.latest.Load().Pending(id, v.Applied())
 }
 
-// recordRemovals saves the removed members of a new state, if they have changed. The state machine calls it before it
-// reports the state as applied, so a removal is on disk by the time its proposal returns.
-func (n *Node) recordRemovals(v *state.View) {
-	next := Removals{Index: v.Applied()}
+func removalsIn(v *state.View) Removals {
+	r := Removals{Index: v.Applied()}
 	for _, m := range v.Members() {
 		if m.Status == entity.MemberRemoved {
-			next.Members = append(next.Members, m.ID)
+			r.Members = append(r.Members, m.ID)
 		}
 	}
+	return r
+}
 
-	latest := n.removals.latest.Load()
+// recordRemovals saves the removed members of a new state, if they have changed. The state machine calls it before it
+// reports the state as applied. A failed write must not stop the node, so retryRemovals repeats it.
+func (n *Node) recordRemovals(v *state.View) {
+	next, latest := removalsIn(v), n.removals.latest.Load()
 	replaying := next.Index < latest.Index
 	if replaying || slices.Equal(next.Members, latest.Members) {
 		return
