@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -23,12 +24,12 @@ import (
 )
 
 // ForceNew turns a stopped node into a single-node cluster after a permanent quorum loss. It requires the credential
-// that was written when the cluster was created, and fails if a majority of the members is reachable.
+// that was written when the cluster was created, and fails if the reachable nodes form a quorum.
 func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out io.Writer, log *slog.Logger) error {
 	if err := rejectDrill(&cfg); err != nil {
 		return err
 	}
-	check := func(n *node, view *cluster.View, voters int) error {
+	check := func(n *node, view *cluster.View, voters []string) error {
 		if err := n.checkForceNew(ctx, view, voters); err != nil {
 			return err
 		}
@@ -39,8 +40,10 @@ func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out
 	if err != nil {
 		return err
 	}
+
+	removed := cmp.Or(strings.Join(recovered.Removed, ", "), "none")
 	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\n%s%s",
-		recovered.Index, strings.Join(recovered.Removed, ", "), effects, forceNewAdvice(cfg.Dir()))
+		recovered.Index, removed, effects, forceNewAdvice(cfg.Dir()))
 	return err
 }
 
@@ -75,7 +78,7 @@ func recoveryEffects(before *entity.Cluster, finalized uint32) string {
 // recoveryEffects.
 func forceNew(
 	ctx context.Context, cfg config.Config, credentialFile string, log *slog.Logger,
-	check func(n *node, view *cluster.View, voters int) error,
+	check func(n *node, view *cluster.View, voters []string) error,
 ) (_ *cluster.Recovered, effects string, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, "", err
@@ -127,7 +130,7 @@ func forceNew(
 		return cluster.Recover(cluster.Config{
 			Dir: n.cfg.Dir().RaftDir(), Outside: string(cfg.Dir()), NodeID: n.identity.NodeID,
 			ClusterID: n.identity.ClusterID, StorageKey: key, Covers: n.storageKeys, Log: log.With("part", "cluster"),
-		}, func(view *cluster.View, voters int) error {
+		}, func(view *cluster.View, voters []string) error {
 			if err := checkForceNewCredential(view, credential); err != nil {
 				return err
 			}
@@ -188,16 +191,14 @@ func checkForceNewCredential(view *cluster.View, credential sensitive.Bytes) err
 	return nil
 }
 
-// checkForceNew returns an error if this node is a standby, or if the reachable primary nodes form a quorum.
-func (n *node) checkForceNew(ctx context.Context, view *cluster.View, voters int) error {
+// checkForceNew returns an error if this node is a standby, or if the reachable nodes form a quorum.
+func (n *node) checkForceNew(ctx context.Context, view *cluster.View, voters []string) error {
 	if self := view.Member(n.identity.NodeID); self != nil && self.Standby {
 		return errors.New("this node is a standby; use " +
 			"'cryptoserved cluster promote --config FILE --credential FILE', as described in runbooks/standby.md")
 	}
 
-	alive, members := n.peers.CountReachable(ctx, view)
-	quorum := max(members, voters)/2 + 1 // a removed member stays a voter until Raft's configuration changes
-	if alive >= quorum {
+	if alive, members := n.peers.CountReachable(ctx, view, voters); alive >= members/2+1 {
 		return fmt.Errorf("%d of %d nodes, including this one, are available: the cluster still has a quorum; "+
 			"start this node normally",
 			alive, members)

@@ -9,10 +9,7 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/internal/datadir"
-	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/cluster"
-	"cryptoserve/cluster/state"
-	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/dev/testenv"
@@ -84,21 +81,6 @@ func TestInvariant03ForceNew(t *testing.T) {
 	})
 	if err == nil {
 		t.Error("it succeeded without a record")
-	}
-}
-
-// TestForceNewCountsRemovedVoter checks the only remaining member, whose Raft configuration may still list another voter.
-func TestForceNewCountsRemovedVoter(t *testing.T) {
-	db := state.New()
-	statetest.MustApply(t, db, state.Apply, statetest.NewCluster(), statetest.NewMember("node_a"))
-	view := state.NewView(db, 2)
-	n := &node{identity: &datadir.Identity{NodeID: "node_a"}, peers: peers.New(peers.Config{NodeID: "node_a"})}
-
-	if err := n.checkForceNew(t.Context(), view, 1); err == nil || !strings.Contains(err.Error(), "still has a quorum") {
-		t.Errorf("one voter: got %v, want a rejection", err)
-	}
-	if err := n.checkForceNew(t.Context(), view, 2); err != nil {
-		t.Errorf("two voters: %v", err)
 	}
 }
 

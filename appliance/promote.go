@@ -43,7 +43,7 @@ func Promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Wr
 }
 
 func promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Writer, log *slog.Logger) error {
-	check := func(n *node, view *cluster.View, _ int) error { return n.checkPromotion(ctx, view, o, out) }
+	check := func(n *node, view *cluster.View, _ []string) error { return n.checkPromotion(ctx, view, o, out) }
 	recovered, effects, err := forceNew(ctx, cfg, o.CredentialFile, log, check)
 	var result string
 	switch {

@@ -18,9 +18,9 @@ type Recovered struct {
 	Removed []string // IDs of the removed members, sorted
 }
 
-// RecoverCheck decides whether Recover may proceed. It receives the node's latest state and the number of voters in its
-// latest Raft configuration, which can still include a removed member.
-type RecoverCheck func(view *View, voters int) error
+// RecoverCheck decides whether Recover may proceed. It receives the node's latest state and the IDs of the voters in its
+// latest Raft configuration, which can still include a removed member or a new standby.
+type RecoverCheck func(view *View, voters []string) error
 
 // Recover forces a new single-node cluster after permanent quorum loss. The node must be stopped, and it becomes the
 // leader at its next start. All other members are removed permanently and can rejoin only as new nodes.
@@ -38,7 +38,7 @@ type RecoverCheck func(view *View, voters int) error
 // Unless check is nil, Recover first calls it. If it returns an error, Recover changes nothing and returns that error.
 func Recover(cfg Config, check RecoverCheck) (*Recovered, error) {
 	var rejected error
-	r, err := forceNewCluster(cfg, func(view *View, voters int) error {
+	r, err := forceNewCluster(cfg, func(view *View, voters []string) error {
 		if check != nil {
 			rejected = check(view, voters)
 		}
@@ -72,7 +72,7 @@ func forceNewCluster(cfg Config, check RecoverCheck) (_ *Recovered, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := check(n.View(), countVoters(servers)); err != nil {
+	if err := check(n.View(), voterIDs(servers)); err != nil {
 		return nil, err
 	}
 	r := &Recovered{Index: last.Index + 1}
@@ -88,7 +88,11 @@ func forceNewCluster(cfg Config, check RecoverCheck) (_ *Recovered, err error) {
 	if err := n.writeRecoverySnapshot(s, r.Index, last.Term); err != nil {
 		return nil, err
 	}
-	return r, errors.Join(s.SaveRemovals(removalsIn(n.View())), storage.ClearDiverged(cfg.Dir), storage.ClearFork(cfg.Dir))
+
+	if err := s.SaveRemovals(removalsIn(n.View())); err != nil { // the snapshot has them too
+		cfg.raftLog().Warn("failed to save the list of removed nodes", "error", err.Error())
+	}
+	return r, errors.Join(storage.ClearDiverged(cfg.Dir), storage.ClearFork(cfg.Dir))
 }
 
 // storedServers returns the servers of the latest Raft configuration in a stopped node's log or snapshot.

@@ -48,7 +48,7 @@ func TestRecover(t *testing.T) {
 		}
 		mustClose(t, survivor)
 		dryRun := errors.New("nothing was changed")
-		if _, err := Recover(g.configOf(survivor), func(*View, int) error { return dryRun }); err == nil || err.Error() != dryRun.Error() {
+		if _, err := Recover(g.configOf(survivor), func(*View, []string) error { return dryRun }); err == nil || err.Error() != dryRun.Error() {
 			t.Fatalf("got %v, want only the error of the check", err)
 		}
 		for range 2 { // Recover can be repeated
@@ -95,9 +95,9 @@ func TestRecoverDuringRemoval(t *testing.T) {
 		g.stop(survivor)
 
 		for _, wantVoters := range []int{2, 1} { // from the log, and then from the snapshot of the first recovery
-			_, err := Recover(g.configOf(survivor), func(view *View, voters int) error {
-				if active := len(view.ActiveMembers()); active != 1 || voters != wantVoters {
-					t.Errorf("got %d members and %d voters, want 1 and %d", active, voters, wantVoters)
+			_, err := Recover(g.configOf(survivor), func(view *View, voters []string) error {
+				if active := len(view.ActiveMembers()); active != 1 || len(voters) != wantVoters {
+					t.Errorf("got %d members and voters %v, want 1 member and %d voters", active, voters, wantVoters)
 				}
 				return nil
 			})

@@ -79,7 +79,7 @@ func TestSnapshotOfRolledBackMajorityStopsIntactNode(t *testing.T) {
 					g.crash(intact)
 				}
 
-				_, err := Recover(g.configOf(intact), func(v *View, _ int) error {
+				_, err := Recover(g.configOf(intact), func(v *View, _ []string) error {
 					if len(written) == 0 || !slices.Equal(v.SeenWrites(), written) {
 						return errors.New("the intact node's state has changed")
 					}

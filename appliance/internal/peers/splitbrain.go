@@ -167,21 +167,31 @@ func (s *Service) SplitBrainFinding(now time.Time) *nodes.Problem {
 // reachTimeout limits one liveness check of a peer.
 const reachTimeout = 2 * time.Second
 
-// CountReachable returns the number of reachable members, including this node, and the number of active members.
-// It ignores standbys, which do not count toward a quorum.
-func (s *Service) CountReachable(ctx context.Context, view *cluster.View) (alive, members int) {
+// CountReachable returns how many members count toward a quorum, and how many of them are reachable, including this node.
+// A removed member is never reachable, because this node rejects it.
+func (s *Service) CountReachable(ctx context.Context, view *cluster.View, voters []string) (alive, members int) {
 	known := newMemberList(s.dir, func() *cluster.View { return view })
 	certificate := s.pki.NewPeerCertificate(s.log)
 	for _, m := range view.Members() {
-		if !m.Primary() {
+		if !countsTowardQuorum(m, voters) {
 			continue
 		}
 		members++
+
+		if m.Status != entity.MemberActive {
+			continue
+		}
 		if m.ID == s.nodeID || s.ping(ctx, certificate, known, m) == nil {
 			alive++
 		}
 	}
 	return alive, members
+}
+
+// countsTowardQuorum reports whether a member is a primary or one of the given Raft voters. A member that was removed or
+// became a standby remains a voter until the Raft configuration changes.
+func countsTowardQuorum(m *entity.Member, voters []string) bool {
+	return m.Primary() || slices.Contains(voters, m.ID)
 }
 
 // ping checks that a member responds on its cluster port with a valid certificate.

@@ -138,7 +138,7 @@ func rewriteSnapshot(b *testing.B, dir string, extend func(derive.HSM, *snapshot
 
 	// A declined recovery replays the log and changes nothing.
 	items, declined := &snapshotItems{b: b}, errors.New("declined")
-	_, err = cluster.Recover(config, func(view *cluster.View, _ int) error {
+	_, err = cluster.Recover(config, func(view *cluster.View, _ []string) error {
 		fatalIf(b, view.EncodeItems(items.keep))
 		extend(token, items)
 		return declined
