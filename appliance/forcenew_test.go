@@ -9,8 +9,12 @@ import (
 	"testing"
 
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/appliance/internal/peers"
 	"cryptoserve/cluster"
+	"cryptoserve/cluster/state"
+	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -81,6 +85,26 @@ func TestInvariant03ForceNew(t *testing.T) {
 	})
 	if err == nil {
 		t.Error("it succeeded without a record")
+	}
+}
+
+// TestForceNewCountsRemovedVoter checks the only remaining member, whose Raft configuration may still list the other.
+func TestForceNewCountsRemovedVoter(t *testing.T) {
+	self, gone := "node_a", statetest.JoinNodeID(4)
+	db := state.New()
+	statetest.MustApply(t, db, state.Apply, statetest.Seed()...)
+	statetest.MustApply(t, db, state.Apply, statetest.NewMember(self))
+	statetest.MustApply(t, db, state.Apply, statetest.MembershipCommands()...)
+	statetest.MustApply(t, db, state.Apply, command.RemoveMember{ID: gone, At: 9})
+	view := state.NewView(db, 2)
+	n := &node{identity: &datadir.Identity{NodeID: self}, peers: peers.New(peers.Config{NodeID: self})}
+
+	err := n.checkForceNew(t.Context(), view, []string{self})
+	if err == nil || !strings.Contains(err.Error(), "still has a quorum") {
+		t.Errorf("one voter: got %v, want a rejection", err)
+	}
+	if err := n.checkForceNew(t.Context(), view, []string{self, gone}); err != nil {
+		t.Errorf("two voters: %v", err)
 	}
 }
 

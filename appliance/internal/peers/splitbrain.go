@@ -168,30 +168,38 @@ func (s *Service) SplitBrainFinding(now time.Time) *nodes.Problem {
 const reachTimeout = 2 * time.Second
 
 // CountReachable returns how many members count toward a quorum, and how many of them are reachable, including this node.
-// A removed member is never reachable, because this node rejects it.
+// It takes the state and the Raft voters of this node, which is stopped.
 func (s *Service) CountReachable(ctx context.Context, view *cluster.View, voters []string) (alive, members int) {
 	known := newMemberList(s.dir, func() *cluster.View { return view })
 	certificate := s.pki.NewPeerCertificate(s.log)
-	for _, m := range view.Members() {
-		if !countsTowardQuorum(m, voters) {
-			continue
-		}
-		members++
+	return countReachable(view.Members(), voters, func(m *entity.Member) bool {
+		return m.ID == s.nodeID || s.ping(ctx, certificate, known, m) == nil
+	})
+}
 
-		if m.Status != entity.MemberActive {
+// countReachable counts the primaries, because the others may have changed the Raft configuration since this node
+// stopped. A sole primary would always seem to have a quorum, so in that case it also counts the voters that were removed
+// or became standbys. A removed voter is never reachable, because this node rejects it.
+func countReachable(all []*entity.Member, voters []string, responds func(*entity.Member) bool) (alive, members int) {
+	primaries := 0
+	for _, m := range all {
+		if m.Primary() {
+			primaries++
+		}
+	}
+
+	for _, m := range all {
+		counts := m.Primary() || primaries == 1 && slices.Contains(voters, m.ID)
+		if !counts {
 			continue
 		}
-		if m.ID == s.nodeID || s.ping(ctx, certificate, known, m) == nil {
+
+		members++
+		if m.Status == entity.MemberActive && responds(m) {
 			alive++
 		}
 	}
 	return alive, members
-}
-
-// countsTowardQuorum reports whether a member is a primary or one of the given Raft voters. A member that was removed or
-// became a standby remains a voter until the Raft configuration changes.
-func countsTowardQuorum(m *entity.Member, voters []string) bool {
-	return m.Primary() || slices.Contains(voters, m.ID)
 }
 
 // ping checks that a member responds on its cluster port with a valid certificate.

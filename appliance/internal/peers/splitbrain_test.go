@@ -1,12 +1,10 @@
 package peers
 
 import (
+	"slices"
 	"testing"
 	"time"
 
-	"cryptoserve/cluster/state"
-	"cryptoserve/cluster/state/statetest"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -20,31 +18,31 @@ func TestSplitBrainFindingExpires(t *testing.T) {
 	}
 }
 
-// TestCountReachableDuringRemoval checks the only remaining member, whose Raft configuration may still list the other.
-func TestCountReachableDuringRemoval(t *testing.T) {
-	self, gone := "node_a", statetest.JoinNodeID(4)
-	db := state.New()
-	statetest.MustApply(t, db, state.Apply, statetest.Seed()...)
-	statetest.MustApply(t, db, state.Apply, statetest.NewMember(self))
-	statetest.MustApply(t, db, state.Apply, statetest.MembershipCommands()...)
-	statetest.MustApply(t, db, state.Apply, command.RemoveMember{ID: gone, At: 9})
-	s := New(Config{NodeID: self})
+// TestCountReachable covers Raft configurations that lag behind the member records.
+func TestCountReachable(t *testing.T) {
+	var (
+		primary = &entity.Member{ID: "node_a", Status: entity.MemberActive}
+		second  = &entity.Member{ID: "node_b", Status: entity.MemberActive}
+		standby = &entity.Member{ID: "node_c", Status: entity.MemberActive, Standby: true}
+		removed = &entity.Member{ID: "node_d", Status: entity.MemberRemoved}
+	)
 
-	for _, voters := range [][]string{{self}, {self, gone}} {
-		alive, members := s.CountReachable(t.Context(), state.NewView(db, 2), voters)
-		if alive != 1 || members != len(voters) {
-			t.Errorf("voters %v: got %d of %d, want 1 of %d", voters, alive, members, len(voters))
+	for name, c := range map[string]struct {
+		members   []*entity.Member
+		voters    []string
+		responds  []string
+		wantAlive int
+		wantAll   int
+	}{
+		"alone":             {[]*entity.Member{primary, standby, removed}, []string{"node_a"}, []string{"node_a", "node_c"}, 1, 1},
+		"removed voter":     {[]*entity.Member{primary, removed}, []string{"node_a", "node_d"}, []string{"node_a", "node_d"}, 1, 2},
+		"voting standby":    {[]*entity.Member{primary, standby}, []string{"node_a", "node_c"}, []string{"node_a", "node_c"}, 2, 2},
+		"lost standby":      {[]*entity.Member{primary, standby}, []string{"node_a", "node_c"}, []string{"node_a"}, 1, 2},
+		"several primaries": {[]*entity.Member{primary, second, standby}, []string{"node_a", "node_b", "node_c"}, []string{"node_a", "node_b"}, 2, 2},
+	} {
+		responds := func(m *entity.Member) bool { return slices.Contains(c.responds, m.ID) }
+		if alive, all := countReachable(c.members, c.voters, responds); alive != c.wantAlive || all != c.wantAll {
+			t.Errorf("%s: got %d of %d, want %d of %d", name, alive, all, c.wantAlive, c.wantAll)
 		}
-	}
-}
-
-func TestStandbyCountsTowardQuorumWhileItVotes(t *testing.T) {
-	standby := &entity.Member{ID: "node_b", Status: entity.MemberActive, Standby: true}
-
-	if !countsTowardQuorum(standby, []string{"node_a", "node_b"}) {
-		t.Error("a standby that is still a voter is not counted")
-	}
-	if countsTowardQuorum(standby, []string{"node_a"}) {
-		t.Error("a standby without a vote is counted")
 	}
 }
