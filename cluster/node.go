@@ -223,6 +223,7 @@ func newNode(cfg Config) (*Node, error) {
 		snapshotLock: make(chan struct{}, 1)}
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.removals.latest.Store(&removals)
+	n.guard.Removed = n.Removed
 	n.renewal.history = stamp.NewHistory()
 	n.fsm = newFSM(cfg.NodeID, cfg.Clock, keys)
 	n.fsm.closed = n.closed

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
@@ -112,6 +113,28 @@ func TestStateOverridesWrongRemoval(t *testing.T) {
 			t.Error("an active member is rejected")
 		}
 	})
+}
+
+// TestAdviceOmitsRemovedVoter restarts a node whose Raft configuration still has a removed member as a voter.
+func TestAdviceOmitsRemovedVoter(t *testing.T) {
+	for size, want := range map[int]string{2: "runbooks/quorum-loss.md", 3: "start name-of-node-2"} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newTestCluster(t, size)
+			n, gone := g.nodes[nodeID(1)], nodeID(size)
+			g.net.Isolate(nodeID(1))
+			if err := n.storage.SaveRemovals(Removals{Index: n.View().Applied() + 1, Members: []string{gone}}); err != nil {
+				t.Fatal(err)
+			}
+
+			g.stop(n)
+			n = g.start(1, false)
+			time.Sleep(2 * rollbackCheckTimeout)
+
+			if got := n.votingSuspendedReason(); !strings.Contains(got, want) || strings.Contains(got, gone) {
+				t.Errorf("%d voters: got %q, want %q and no mention of %s", size, got, want, gone)
+			}
+		})
+	}
 }
 
 func TestRebuildKeepsRemovals(t *testing.T) {

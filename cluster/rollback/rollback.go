@@ -43,6 +43,9 @@ func (a Comparison) consistent() bool {
 // Guard restricts a node's participation in Raft after a start, until a rollback of its disk is ruled out or repaired.
 // It is safe for concurrent use. The zero value allows everything.
 type Guard struct {
+	// Removed, if not nil, reports whether a voter was removed from the cluster. It affects only the text of Reason.
+	Removed func(id string) bool
+
 	restrictions atomic.Pointer[restrictions]
 	// Set by Trust.
 	trusted, acceptLoss atomic.Bool
@@ -112,17 +115,33 @@ func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comp
 	l.quorum = len(voters)-len(unreachable) >= majority
 	decided = decided || l.quorum && g.trusted.Load() && (!rolledBack || g.acceptLoss.Load())
 	if !decided {
-		slices.Sort(unreachable)
 		what := "this node cannot rule out that it was rolled back"
 		if rolledBack {
 			what = "this node was rolled back to an older copy"
 		}
 		l.waiting = true
-		l.reason = fmt.Sprintf("%s, and the reachable nodes cannot determine which writes are missing: start %s",
-			what, strings.Join(unreachable, " or "))
+		l.reason = fmt.Sprintf("%s, and the reachable nodes cannot determine which writes are missing: %s",
+			what, g.advice(unreachable, l.quorum))
 	}
 	g.restrictions.Store(l)
 	return decided, rolledBack
+}
+
+// advice tells the operator how to end the wait for the unreachable voters. It never suggests starting a removed node.
+func (g *Guard) advice(unreachable []string, quorum bool) string {
+	startable := slices.Sorted(slices.Values(unreachable))
+	if g.Removed != nil {
+		startable = slices.DeleteFunc(startable, g.Removed)
+	}
+
+	switch {
+	case len(startable) > 0:
+		return "start " + strings.Join(startable, " or ")
+	case quorum:
+		return "the unreachable voters were removed; see runbooks/quorum-blocked.md"
+	default:
+		return "the unreachable voters were removed; see runbooks/quorum-loss.md"
+	}
 }
 
 // Waiting reports whether the node is still excluded from Raft.
