@@ -95,10 +95,20 @@ func (b *browser) shows(texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(page, text) })
 }
 
-// awaitText waits until the page has updated itself to show a text.
+// loaded reports whether the page has finished loading.
+func (b *browser) loaded() bool {
+	ctx, cancel := context.WithTimeout(b.ctx, stepTimeout)
+	defer cancel()
+
+	complete, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`document.readyState === "complete"`))
+	return err == nil && complete
+}
+
+// awaitText waits until the page shows a text and has loaded. Chromium discards its element IDs at the end of loading,
+// which would fail a step that had already found its element.
 func (b *browser) awaitText(text string) {
 	b.t.Helper()
-	b.waitFor(text, func() bool { return b.shows(text) })
+	b.waitFor(text, func() bool { return b.shows(text) && b.loaded() })
 }
 
 // reopenUntil opens a page until it shows one of the texts. The node may be down at first.
