@@ -120,33 +120,14 @@ func storedServers(s *storage.Store) ([]raft.Server, error) {
 
 // replay loads the latest snapshot, applies all later entries and returns the index and term of the last one.
 func (n *Node) replay(s *storage.Store) (last raft.Log, err error) {
-	if newest := s.Newest(); newest != nil {
-		_, r, err := s.Snapshots().Open(newest.ID)
-		if err != nil {
-			return last, err
-		}
-		if err := n.fsm.Restore(r); err != nil {
-			return last, storage.Damaged("snapshot "+newest.ID, err.Error())
-		}
-		last.Index, last.Term = newest.Index, newest.Term
-	}
-	logs := s.Logs()
-	end, err := logs.LastIndex()
+	end, err := s.Logs().LastIndex()
 	if err != nil {
 		return last, err
 	}
-	for i := last.Index + 1; i <= end; i++ {
-		var l raft.Log
-		if err := logs.GetLog(i, &l); err != nil {
-			return last, err
-		}
-		if l.Type == raft.LogCommand {
-			if err, ok := n.fsm.Apply(&l).(error); ok {
-				return last, err
-			}
-		}
-		last.Index, last.Term = l.Index, l.Term
+	if last, err = n.fsm.load(s, end); err != nil {
+		return last, err
 	}
+
 	if last.Index == 0 {
 		return last, errors.New("the data directory contains no replicated state, because this node never received " +
 			"any; recover from another node or a backup")

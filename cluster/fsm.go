@@ -290,6 +290,35 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	return nil
 }
 
+// load fills a new state machine from a store, without Raft. It restores the latest snapshot, applies the later entries
+// up to the index end, and returns the index and term that it has reached.
+func (f *fsm) load(s *storage.Store, end uint64) (last raft.Log, err error) {
+	if newest := s.Newest(); newest != nil {
+		_, r, err := s.Snapshots().Open(newest.ID)
+		if err != nil {
+			return last, err
+		}
+		if err := f.Restore(r); err != nil {
+			return last, storage.Damaged("snapshot "+newest.ID, err.Error())
+		}
+		last.Index, last.Term = newest.Index, newest.Term
+	}
+
+	for i := last.Index + 1; i <= end; i++ {
+		var l raft.Log
+		if err := s.Logs().GetLog(i, &l); err != nil {
+			return last, err
+		}
+		if l.Type == raft.LogCommand {
+			if err, ok := f.Apply(&l).(error); ok {
+				return last, err
+			}
+		}
+		last.Index, last.Term = l.Index, l.Term
+	}
+	return last, nil
+}
+
 // readState returns the state in a snapshot and its last applied index. An incomplete snapshot is an error.
 func readState(keys *storage.Keys, r io.Reader) (*memdb.MemDB, uint64, error) {
 	db := state.New()

@@ -43,16 +43,47 @@ func removalsIn(v *state.View) Removals {
 	return r
 }
 
+// createRemovals writes the file of removals if it is missing, which reserves its disk space. An older release, or a
+// deleted file, may have left removals that only the log records.
+func (n *Node) createRemovals() {
+	if n.storage.HasRemovalsFile() {
+		return
+	}
+
+	removals, err := n.removalsAppliedBefore()
+	if err != nil { // the node's own replay will meet the same fault, and report it with advice
+		n.cfg.raftLog().Warn("failed to read the removed nodes from the Raft log", "error", err.Error())
+		return
+	}
+	n.enforceRemovals(removals)
+}
+
+// removalsAppliedBefore returns the removals in the state that the node reached in its earlier runs. It replays the log
+// into a temporary state, because only that shows whether a command to remove a member was rejected.
+func (n *Node) removalsAppliedBefore() (Removals, error) {
+	scratch := newFSM(n.cfg.NodeID, n.cfg.Clock, n.fsm.keys)
+	if _, err := scratch.load(n.storage, n.appliedBefore); err != nil {
+		return Removals{}, err
+	}
+	return removalsIn(scratch.view.Load()), nil
+}
+
 // recordRemovals saves the removed members of a new state, if they have changed. The state machine calls it before it
-// reports the state as applied. A failed write must not stop the node, so retryRemovals repeats it.
+// reports the state as applied.
 func (n *Node) recordRemovals(v *state.View) {
-	next, latest := removalsIn(v), n.removals.latest.Load()
+	next := removalsIn(v)
+	latest := n.removals.latest.Load()
 	replaying := next.Index < latest.Index
 	if replaying || slices.Equal(next.Members, latest.Members) {
 		return
 	}
+	n.enforceRemovals(next)
+}
 
-	n.removals.latest.Store(&next)
+// enforceRemovals puts removals into effect and saves them. A failed write must not stop the node, so retryRemovals
+// repeats it.
+func (n *Node) enforceRemovals(r Removals) {
+	n.removals.latest.Store(&r)
 	if err := n.saveRemovals(); err != nil {
 		n.cfg.raftLog().Warn("failed to save the list of removed nodes; will retry", "error", err.Error())
 	}
@@ -61,7 +92,7 @@ func (n *Node) recordRemovals(v *state.View) {
 // retryRemovals repeats a save that has failed.
 func (n *Node) retryRemovals() {
 	if n.removals.unsaved.Load() {
-		_ = n.saveRemovals() // recordRemovals has logged the failure
+		_ = n.saveRemovals() // enforceRemovals has logged the failure
 	}
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,36 +10,84 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/command"
 )
 
 // TestInvariant04RemovalSurvivesRestart restarts nodes without a quorum, from snapshots that precede a removal.
 func TestInvariant04RemovalSurvivesRestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newTestCluster(t, 3)
-		gone := nodeID(3)
-		for _, n := range g.nodes {
-			if err := n.Snapshot(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		mustPropose(t, g.nodes[nodeID(1)], command.RemoveMember{ID: gone, At: 9})
-		g.stop(g.nodes[gone])
-		g.awaitVoters(2)
+	// Each fault strikes a node's Raft directory, either before the removal or while the node is stopped.
+	tests := map[string]struct {
+		beforeRemoval, whileStopped func(t *testing.T, dir string)
+	}{
+		"healthy disk":                {},
+		"no room for another file":    {beforeRemoval: blockNewRemovalsFile},
+		"applied by an older release": {whileStopped: deleteRemovalsFile},
+	}
 
-		g.net.Isolate(nodeID(1))
-		for _, i := range []int{1, 2, 1, 2} { // the first start must not erase the removal
-			g.stop(g.nodes[nodeID(i)])
-			n := g.start(i, false)
-			synctest.Wait()
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newTestCluster(t, 3)
+				gone := nodeID(3)
+				for _, n := range g.nodes {
+					if err := n.Snapshot(); err != nil {
+						t.Fatal(err)
+					}
+					if tt.beforeRemoval != nil {
+						tt.beforeRemoval(t, n.cfg.Dir)
+					}
+				}
 
-			assertRejectsStaleMember(t, n, gone, nodeID(3-i))
-		}
+				mustPropose(t, g.nodes[nodeID(1)], command.RemoveMember{ID: gone, At: 9})
+				g.stop(g.nodes[gone])
+				g.awaitVoters(2)
 
-		g.net.Heal()
-		g.awaitVoters(2)
-	})
+				g.net.Isolate(nodeID(1))
+				for _, i := range []int{1, 2, 1, 2} { // the first start must not erase the removal
+					stopped := g.nodes[nodeID(i)]
+					g.stop(stopped)
+					if tt.whileStopped != nil {
+						tt.whileStopped(t, stopped.cfg.Dir)
+					}
+
+					n := g.start(i, false)
+					synctest.Wait()
+
+					assertRejectsStaleMember(t, n, gone, nodeID(3-i))
+					assertRemovalIsSaved(t, n, gone)
+				}
+
+				g.net.Heal()
+				g.awaitVoters(2)
+			})
+		})
+	}
+}
+
+// blockNewRemovalsFile occupies the path of the temporary file, so that only a write in place can succeed.
+func blockNewRemovalsFile(t *testing.T, dir string) {
+	t.Helper()
+	if err := os.Mkdir(filepath.Join(dir, "removals.new"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func deleteRemovalsFile(t *testing.T, dir string) {
+	t.Helper()
+	if err := os.Remove(filepath.Join(dir, "removals")); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// assertRemovalIsSaved checks what the node enforces at its next start, before it has the storage key.
+func assertRemovalIsSaved(t *testing.T, n *Node, gone string) {
+	t.Helper()
+	if saved, err := ReadRemovals(n.cfg.Dir); err != nil || !saved.Pending(gone, 0) {
+		t.Errorf("got %+v, %v, want the removal of %s", saved, err, gone)
+	}
 }
 
 // assertRejectsStaleMember checks that n rejects gone, although its state has that member as active, and accepts peer.
@@ -77,6 +126,7 @@ func TestRemovalIsSavedAfterDiskFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestCluster(t, 3)
 		n, gone := g.nodes[nodeID(1)], nodeID(3)
+		deleteRemovalsFile(t, n.cfg.Dir)
 		obstacle := filepath.Join(n.cfg.Dir, "removals")
 		if err := os.Mkdir(obstacle, 0o700); err != nil {
 			t.Fatal(err)
@@ -94,6 +144,41 @@ func TestRemovalIsSavedAfterDiskFault(t *testing.T) {
 			return err == nil && saved.Pending(gone, 0)
 		})
 	})
+}
+
+// TestUncommittedRemovalIsNotEnforced re-creates the file of a node whose log ends with a removal that it never applied.
+func TestUncommittedRemovalIsNotEnforced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newTestCluster(t, 3)
+		n, member := g.nodes[nodeID(1)], nodeID(3)
+		g.net.Isolate(nodeID(1))
+		appendUncommitted(t, n, command.RemoveMember{ID: member, At: 9})
+		g.stop(n)
+		deleteRemovalsFile(t, n.cfg.Dir)
+
+		n = g.start(1, false)
+
+		if n.Removed(member) {
+			t.Error("a removal that was never committed is enforced")
+		}
+	})
+}
+
+// appendUncommitted adds a command to the log of an isolated leader.
+func appendUncommitted(t *testing.T, n *Node, c command.Command) {
+	t.Helper()
+	encoded, err := command.Encode(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sealed, err := n.fsm.keys.SealCommand(encoded)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := n.raft.Apply(sealed, 0).Error(); !errors.Is(err, raft.ErrLeadershipLost) {
+		t.Fatalf("got %v, want an entry that is stored but not committed", err)
+	}
 }
 
 // TestStateOverridesWrongRemoval checks that a wrong file does not lock a member out of a node that has caught up.

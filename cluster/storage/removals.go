@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,10 @@ import (
 // removalsFile holds Removals as JSON. It has no MAC, because it is read before the storage key is available, and its
 // content can only deny access.
 const removalsFile = "removals"
+
+// removalsPadding is the number of spaces after the JSON. They reserve disk space for about 100 more node IDs, because a
+// node can still apply entries from its preallocated log when the disk is full.
+const removalsPadding = 4096
 
 // Removals lists the members that were removed from the cluster as of a log index.
 type Removals struct {
@@ -46,7 +51,13 @@ func ReadRemovals(dir string) (Removals, error) {
 	return r, nil
 }
 
-// SaveRemovals durably replaces the stored removals.
+// HasRemovalsFile reports whether SaveRemovals has ever succeeded in this directory.
+func (s *Store) HasRemovalsFile() bool {
+	_, err := os.Stat(filepath.Join(s.dir, removalsFile))
+	return err == nil
+}
+
+// SaveRemovals durably replaces the stored removals. After the first call, it also succeeds on a full disk.
 func (s *Store) SaveRemovals(r Removals) error {
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -54,7 +65,40 @@ func (s *Store) SaveRemovals(r Removals) error {
 	}
 
 	defer s.writes.finish(s.writes.start())
-	return atomicfile.Replace(filepath.Join(s.dir, removalsFile), append(text, '\n'))
+
+	path := filepath.Join(s.dir, removalsFile)
+	padded := padWithSpaces(text, len(text)+removalsPadding)
+	replaceErr := atomicfile.Write(path, padded, atomicfile.Options{TempPath: path + newSuffix})
+	if replaceErr == nil {
+		return nil
+	}
+
+	if err := overwriteRemovals(path, text); err != nil {
+		return errors.Join(replaceErr, err)
+	}
+	return nil
+}
+
+// overwriteRemovals writes text into the space that the file already occupies. It is the second choice, because a power
+// failure during the write can corrupt a list that spans several disk sectors.
+func overwriteRemovals(path string, text []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+
+	_, err = f.Write(padWithSpaces(text, int(info.Size())))
+	return errors.Join(err, atomicfile.Close(f))
+}
+
+// padWithSpaces returns a copy of text that has at least the given size.
+func padWithSpaces(text []byte, size int) []byte {
+	missing := max(size-len(text), 0)
+	return slices.Concat(text, bytes.Repeat([]byte{' '}, missing))
 }
 
 // copyRemovals copies the stored removals, if there are any, to another directory.

@@ -38,6 +38,7 @@ var directChanges = map[string]struct {
 	"cluster/storage/database.go":             {2, selfSynced},
 	"cluster/storage/diverged.go":             {3, selfSynced},
 	"cluster/storage/highwatermark.go":        {1, selfSynced},
+	"cluster/storage/removals.go":             {1, selfSynced},
 	"cluster/storage/scratch.go":              {2, scratch},
 	"cluster/storage/scrub.go":                {1, selfSynced},
 	"cluster/storage/snapshotstore.go":        {3, selfSynced},
