@@ -179,7 +179,7 @@ func (s *Service) CountReachable(ctx context.Context, view *cluster.View, voters
 
 // countReachable counts the primaries, because the others may have changed the Raft configuration since this node
 // stopped. A sole primary would always seem to have a quorum, so in that case it also counts the voters that were removed
-// or became standbys. A removed voter is never reachable, because this node rejects it.
+// or became standbys. A removed voter counts as unreachable, even if its removal is not yet committed.
 func countReachable(all []*entity.Member, voters []string, responds func(*entity.Member) bool) (alive, members int) {
 	primaries := 0
 	for _, m := range all {
@@ -189,8 +189,8 @@ func countReachable(all []*entity.Member, voters []string, responds func(*entity
 	}
 
 	for _, m := range all {
-		counts := m.Primary() || primaries == 1 && slices.Contains(voters, m.ID)
-		if !counts {
+		votesBesideSolePrimary := primaries == 1 && slices.Contains(voters, m.ID)
+		if !m.Primary() && !votesBesideSolePrimary {
 			continue
 		}
 
