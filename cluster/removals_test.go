@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -217,6 +218,11 @@ func TestAdviceOmitsRemovedVoter(t *testing.T) {
 
 			if got := n.votingSuspendedReason(); !strings.Contains(got, want) || strings.Contains(got, gone) {
 				t.Errorf("%d voters: got %q, want %q and no mention of %s", size, got, want, gone)
+			}
+
+			_, err := n.Resume(testContext(t), false, proceed)
+			if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, gone) {
+				t.Errorf("%d voters: Resume returned %q, want %q and no mention of %s", size, got, want, gone)
 			}
 		})
 	}

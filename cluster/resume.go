@@ -161,8 +161,8 @@ func (n *Node) Resume(ctx context.Context, acceptLoss bool, begin func() error) 
 	switch present := len(voters) - len(absent); {
 	case present <= len(voters)/2:
 		return nil, fault.New(fault.Unavailable, opResume, fmt.Sprintf(
-			"only %d of %d voters are reachable, which is not a quorum: start %s",
-			present, len(voters), n.withNames(strings.Join(absent, " or "))))
+			"only %d of %d voters are reachable, which is not a quorum: %s",
+			present, len(voters), n.withNames(n.guard.Advice(absent, false))))
 	case blockage == nil:
 		return nil, fault.New(fault.Conflict, opResume, "no reachable node is blocked, so there is nothing to resume")
 	case blockage.RolledBack && !acceptLoss:

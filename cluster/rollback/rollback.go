@@ -43,7 +43,7 @@ func (a Comparison) consistent() bool {
 // Guard restricts a node's participation in Raft after a start, until a rollback of its disk is ruled out or repaired.
 // It is safe for concurrent use. The zero value allows everything.
 type Guard struct {
-	// Removed, if not nil, reports whether a voter was removed from the cluster. It affects only the text of Reason.
+	// Removed, if not nil, reports whether a voter was removed from the cluster. It affects only Reason and Advice.
 	Removed func(id string) bool
 
 	restrictions atomic.Pointer[restrictions]
@@ -121,14 +121,14 @@ func (g *Guard) Decide(self string, voters []string, comparisons map[string]Comp
 		}
 		l.waiting = true
 		l.reason = fmt.Sprintf("%s, and the reachable nodes cannot determine which writes are missing: %s",
-			what, g.advice(unreachable, l.quorum))
+			what, g.Advice(unreachable, l.quorum))
 	}
 	g.restrictions.Store(l)
 	return decided, rolledBack
 }
 
-// advice tells the operator how to end the wait for the unreachable voters. It never suggests starting a removed node.
-func (g *Guard) advice(unreachable []string, quorum bool) string {
+// Advice tells the operator how to end the wait for the unreachable voters. It never suggests starting a removed node.
+func (g *Guard) Advice(unreachable []string, quorum bool) string {
 	startable := slices.Sorted(slices.Values(unreachable))
 	if g.Removed != nil {
 		startable = slices.DeleteFunc(startable, g.Removed)

@@ -245,10 +245,10 @@ func nonVoterNextStep(status cluster.Status, socket string) string {
 		if status.Blocked.RolledBack {
 			command, risk = command+" --accept-data-loss", " Writes stored only on the stopped nodes will be lost."
 		}
-		return "Start the stopped nodes. If that is not possible, run '" + command + "' on this node's host, " +
-			"as root or the service account." + risk
+		return "Start the stopped nodes that are still members. If that is not possible, run '" + command +
+			"' on this node's host, as root or the service account." + risk
 	case status.Waits:
-		return "Start the stopped nodes. If a quorum cannot be restored, follow runbooks/quorum-loss.md."
+		return "Start the stopped nodes that are still members. If a quorum cannot be restored, follow runbooks/quorum-loss.md."
 	default:
 		return "Wait for the node to catch up. If this persists, run 'cryptoserve status' on the other nodes."
 	}
