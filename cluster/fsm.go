@@ -126,19 +126,29 @@ type effects struct {
 	clusterChanged    bool   // the cluster record or a member record changed
 }
 
-// applyEntry decrypts, decodes and applies one entry. On error, the state is unchanged.
-func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outcome, error) {
+// decodeEntry returns the command in a log entry, both as a whole and without its wrappers.
+func (f *fsm) decodeEntry(l *raft.Log) (whole, inside command.Command, err error) {
 	what := fmt.Sprintf("log entry %d", l.Index)
 	encoded, err := f.keys.OpenCommand(l.Data)
 	if err != nil {
-		return command.Outcome{}, storage.Damaged(what, err.Error())
+		return nil, nil, storage.Damaged(what, err.Error())
 	}
-	c, inside, err := command.DecodeUnwrapped(encoded)
+
+	whole, inside, err = command.DecodeUnwrapped(encoded)
 	if errors.Is(err, command.ErrUnknown) {
-		return command.Outcome{}, fmt.Errorf("%s cannot be applied: %w", what, err)
+		return nil, nil, fmt.Errorf("%s cannot be applied: %w", what, err)
 	}
 	if err != nil {
-		return command.Outcome{}, storage.Damaged(what, err.Error())
+		return nil, nil, storage.Damaged(what, err.Error())
+	}
+	return whole, inside, nil
+}
+
+// applyEntry decrypts, decodes and applies one entry. On error, the state is unchanged.
+func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outcome, error) {
+	c, inside, err := f.decodeEntry(l)
+	if err != nil {
+		return command.Outcome{}, err
 	}
 
 	state.DeferCounts(txn, inside)
@@ -301,7 +311,7 @@ func (f *fsm) load(s *storage.Store, end uint64) (last raft.Log, err error) {
 		if err := f.Restore(r); err != nil {
 			return last, storage.Damaged("snapshot "+newest.ID, err.Error())
 		}
-		last.Index, last.Term = newest.Index, newest.Term
+		last = raft.Log{Index: newest.Index, Term: newest.Term}
 	}
 
 	for i := last.Index + 1; i <= end; i++ {
@@ -314,7 +324,7 @@ func (f *fsm) load(s *storage.Store, end uint64) (last raft.Log, err error) {
 				return last, err
 			}
 		}
-		last.Index, last.Term = l.Index, l.Term
+		last = raft.Log{Index: l.Index, Term: l.Term}
 	}
 	return last, nil
 }

@@ -155,8 +155,8 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	n.fsm.onApplied, n.fsm.disk, n.fsm.stop = n.storage.SetApplied, n.storage, n.fail
 	n.fsm.onClusterChanged = n.recordRemovals
-	if n.net != nil {
-		n.createRemovals()
+	if n.net != nil { // otherwise no peer can call, and Open waits for the replay
+		n.recoverRemovals()
 	}
 	if n.storage.HasObsoleteData() {
 		n.fsm.pendingPurges.Add(1)

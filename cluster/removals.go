@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hashicorp/raft"
+
 	"cryptoserve/cluster/state"
 	"cryptoserve/cluster/storage"
 	"cryptoserve/engine/record/entity"
@@ -43,29 +45,50 @@ func removalsIn(v *state.View) Removals {
 	return r
 }
 
-// createRemovals writes the file of removals if it is missing, which reserves its disk space. An older release, or a
-// deleted file, may have left removals that only the log records.
-func (n *Node) createRemovals() {
-	if n.storage.HasRemovalsFile() {
-		return
+// recoverRemovals completes the saved removals at startup. They lack those that an older release applied, and those that
+// a crash or a disk fault kept from being saved.
+func (n *Node) recoverRemovals() {
+	if n.clusterChangedAfter(n.removals.latest.Load().Index) {
+		n.recordRemovals(n.stateAppliedBefore())
 	}
 
-	removals, err := n.removalsAppliedBefore()
-	if err != nil { // the node's own replay will meet the same fault, and report it with advice
-		n.cfg.raftLog().Warn("failed to read the removed nodes from the Raft log", "error", err.Error())
-		return
+	if !n.storage.HasRemovalsFile() {
+		n.enforceRemovals(*n.removals.latest.Load()) // reserves the file's disk space
 	}
-	n.enforceRemovals(removals)
 }
 
-// removalsAppliedBefore returns the removals in the state that the node reached in its earlier runs. It replays the log
-// into a temporary state, because only that shows whether a command to remove a member was rejected.
-func (n *Node) removalsAppliedBefore() (Removals, error) {
+// clusterChangedAfter reports whether an entry that the node applied in its earlier runs may have changed the members.
+// It ignores the entries up to index and those that the latest snapshot covers.
+func (n *Node) clusterChangedAfter(index uint64) bool {
+	if snapshot := n.storage.Newest(); snapshot != nil {
+		index = max(index, snapshot.Index)
+	}
+
+	for i := index + 1; i <= n.appliedBefore; i++ {
+		var l raft.Log
+		if err := n.storage.Logs().GetLog(i, &l); err != nil {
+			return true
+		}
+		if l.Type != raft.LogCommand {
+			continue
+		}
+
+		_, inside, err := n.fsm.decodeEntry(&l)
+		if err != nil || state.ChangesCluster(inside) {
+			return true
+		}
+	}
+	return false
+}
+
+// stateAppliedBefore rebuilds the state that the node reached in its earlier runs, up to the first entry that fails.
+// Only the state shows whether a command to remove a member was rejected.
+func (n *Node) stateAppliedBefore() *state.View {
 	scratch := newFSM(n.cfg.NodeID, n.cfg.Clock, n.fsm.keys)
 	if _, err := scratch.load(n.storage, n.appliedBefore); err != nil {
-		return Removals{}, err
+		n.cfg.raftLog().Warn("failed to read the removed nodes from the Raft log", "error", err.Error())
 	}
-	return removalsIn(scratch.view.Load()), nil
+	return scratch.view.Load()
 }
 
 // recordRemovals saves the removed members of a new state, if they have changed. The state machine calls it before it

@@ -26,6 +26,7 @@ func TestInvariant04RemovalSurvivesRestart(t *testing.T) {
 		"healthy disk":                {},
 		"no room for another file":    {beforeRemoval: blockNewRemovalsFile},
 		"applied by an older release": {whileStopped: deleteRemovalsFile},
+		"applied after a downgrade":   {whileStopped: emptyRemovalsFile},
 	}
 
 	for name, tt := range tests {
@@ -79,6 +80,13 @@ func blockNewRemovalsFile(t *testing.T, dir string) {
 func deleteRemovalsFile(t *testing.T, dir string) {
 	t.Helper()
 	if err := os.Remove(filepath.Join(dir, "removals")); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func emptyRemovalsFile(t *testing.T, dir string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(dir, "removals"), []byte(`{"index":1}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -51,13 +51,14 @@ func ReadRemovals(dir string) (Removals, error) {
 	return r, nil
 }
 
-// HasRemovalsFile reports whether SaveRemovals has ever succeeded in this directory.
+// HasRemovalsFile reports whether the file that SaveRemovals writes exists.
 func (s *Store) HasRemovalsFile() bool {
 	_, err := os.Stat(filepath.Join(s.dir, removalsFile))
 	return err == nil
 }
 
-// SaveRemovals durably replaces the stored removals. After the first call, it also succeeds on a full disk.
+// SaveRemovals durably replaces the stored removals. Once the file exists, it needs no free space, except on a
+// copy-on-write file system.
 func (s *Store) SaveRemovals(r Removals) error {
 	text, err := json.Marshal(r)
 	if err != nil {
