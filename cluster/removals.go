@@ -48,7 +48,8 @@ func removalsIn(v *state.View) Removals {
 // recoverRemovals completes the saved removals at startup. They lack those that an older release applied, and those that
 // a crash or a disk fault kept from being saved.
 func (n *Node) recoverRemovals() {
-	if n.clusterChangedAfter(n.removals.latest.Load().Index) {
+	if n.mayHaveRemovedAfter(n.removals.latest.Load().Index) {
+		n.cfg.raftLog().Info("reading the removed nodes from the Raft log")
 		n.recordRemovals(n.stateAppliedBefore())
 	}
 
@@ -57,9 +58,9 @@ func (n *Node) recoverRemovals() {
 	}
 }
 
-// clusterChangedAfter reports whether an entry that the node applied in its earlier runs may have changed the members.
+// mayHaveRemovedAfter reports whether an entry that the node applied in its earlier runs may have removed a member.
 // It ignores the entries up to index and those that the latest snapshot covers.
-func (n *Node) clusterChangedAfter(index uint64) bool {
+func (n *Node) mayHaveRemovedAfter(index uint64) bool {
 	if snapshot := n.storage.Newest(); snapshot != nil {
 		index = max(index, snapshot.Index)
 	}
@@ -74,7 +75,7 @@ func (n *Node) clusterChangedAfter(index uint64) bool {
 		}
 
 		_, inside, err := n.fsm.decodeEntry(&l)
-		if err != nil || state.ChangesCluster(inside) {
+		if err != nil || state.RemovesMembers(inside) {
 			return true
 		}
 	}

@@ -36,6 +36,8 @@ const (
 	removesKeys
 	// changesCluster means that the cluster record or a member record changes.
 	changesCluster
+	// removesMembers means that a member may be removed from the cluster.
+	removesMembers
 	// removesOperator means that an operator, or an operator's approvals, may be removed.
 	removesOperator
 
@@ -123,7 +125,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(requestJoin, noEffects),
 		ruleFor(decideJoin, noEffects),
 		ruleFor(completeJoin, changesCluster),
-		ruleFor(removeMember, changesAndRevokes|changesCluster),
+		ruleFor(removeMember, changesAndRevokes|changesCluster|removesMembers),
 		ruleFor(setStandby, changesCluster),
 		ruleFor(updateMember, changesCluster),
 		ruleFor(finalizeVersion, changesPermissions|changesCluster),
@@ -140,7 +142,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(beginRestore, noEffects),
 		ruleFor(restoreRecords, changesAndRevokes),
 		ruleFor(finishRestore, noEffects),
-		ruleFor(resetMembers, changesAndRevokes|changesCluster),
+		ruleFor(resetMembers, changesAndRevokes|changesCluster|removesMembers),
 		ruleFor(startHistory, changesPermissions),
 		ruleFor(renewHistory, noEffects),
 		ruleFor(forkAfterLoss, changesPermissions),
@@ -152,7 +154,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(revokeAccess, changesAndRevokes),
 		ruleFor(containApplication, changesAndRevokes),
 		ruleFor(containUser, changesAndRevokes|removesOperator),
-		ruleFor(containNode, changesAndRevokes|changesCluster),
+		ruleFor(containNode, changesAndRevokes|changesCluster|removesMembers),
 		ruleFor(setCustodians, noEffects),
 		ruleFor(recordCheckpoint, noEffects),
 		ruleFor(setAuditHold, changesAndRevokes), // no node may delete the held audit records afterward
@@ -294,6 +296,9 @@ func RevokesPermissions(c command.Command) bool {
 
 // ChangesCluster reports whether a command changes the cluster record or a member record.
 func ChangesCluster(c command.Command) bool { return hasEffect(c, changesCluster) }
+
+// RemovesMembers reports whether a command may remove a member from the cluster.
+func RemovesMembers(c command.Command) bool { return hasEffect(c, removesMembers) }
 
 // RemovesKeys reports whether a command removes key material from the state.
 func RemovesKeys(c command.Command) bool {

@@ -52,3 +52,13 @@ func TestRevokesPermissions(t *testing.T) {
 		}
 	}
 }
+
+// A node finds unsaved removals by the effect removesMembers. Any rule that revokes by changing the members needs it.
+func TestRulesThatRemoveMembersSaySo(t *testing.T) {
+	for commandType, r := range rules {
+		revokesMember := r.effects&changesCluster != 0 && r.effects&revokesPermissions != 0
+		if declared := r.effects&removesMembers != 0; declared != revokesMember {
+			t.Errorf("%v: got removesMembers = %t, want %t", commandType, declared, revokesMember)
+		}
+	}
+}

@@ -57,8 +57,8 @@ func (s *Store) HasRemovalsFile() bool {
 	return err == nil
 }
 
-// SaveRemovals durably replaces the stored removals. Once the file exists, it needs no free space, except on a
-// copy-on-write file system.
+// SaveRemovals durably replaces the stored removals. A list that fits the file's padding needs no free space, except
+// on a copy-on-write file system.
 func (s *Store) SaveRemovals(r Removals) error {
 	text, err := json.Marshal(r)
 	if err != nil {
