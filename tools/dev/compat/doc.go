@@ -1,7 +1,7 @@
 // Package compat checks that the current source is compatible with the interfaces and stored data of each release.
 //
 // testdata has one directory per released cluster protocol version (command.LatestVersion at that release): v2
-// for 1.0.0, v3 for 1.1.0, v4 for 1.2.0, v5 for 1.3.0, v6 for 1.4.0 and v7 for 1.5.0. Each contains:
+// for 1.0.0, v3 for 1.1.0, v4 for 1.2.0, v5 for 1.3.0, v6 for 1.4.0, v7 for 1.5.0 and v8 for 1.6.0. Each contains:
 //
 //   - commit: the release's commit, from which tests build its daemon, CLI, SDKs and PKCS#11 module.
 //   - node.tar.gz: a node's data directory with its SoftHSM2 store and a backup, and a manifest of recorded requests
@@ -12,11 +12,11 @@
 //     OpenID Connect user and an LDAP user with their sessions. The archived configuration names no identity provider.
 //     From v5 on, the backup target holds an audit archive of both nodes. From v6 on, the node has signing objects, and
 //     an imported secret and KMIP object. From v7 on, it has a short token, and a migrated secret and transit key with
-//     their sources.
+//     their sources. From v8 on, a reseal awaits approval.
 //   - recovered.tar.gz, from v5 on: a small node with the fields that only recoveries and outages set. It went through
 //     a site restore, an in-place restore, and a master key rotation without its standby. From v6 on, it also has
 //     recorded approvers, requests that await them, and a backup with unseen writes. From v7 on, it began with a disk
-//     rollback, and two approvers have vouched for a successor.
+//     rollback, and two approvers have vouched for a successor. From v8 on, it has resealed data keys.
 //   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
 //   - config.yaml: a configuration file that sets every configuration key.
 //   - settings.yaml and setup.yaml, from v5 on: the keys that exist only as cluster settings, and a file for

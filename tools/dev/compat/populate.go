@@ -46,6 +46,7 @@ func (m *populator) populate(p *providers) {
 	m.providerUsers(p)
 	contexts := m.contexts()
 	m.application(contexts)
+	m.shortenedMessageKeys()
 	m.adoptedKeys()
 	m.importedTransitKeys()
 	m.ciphertexts(contexts)
@@ -82,7 +83,8 @@ func (m *populator) populate(p *providers) {
 	m.withStandby(m.auditEvidence)
 	m.deletions()
 	m.lastWrite()
-	m.backups() // after the last new key, which would otherwise trigger a backup during the replay
+	backup := m.backups() // after the last new key, which would otherwise trigger a backup during the replay
+	m.resealRequest(backup)
 	m.pendingRequests()
 	m.settingsRequest()
 	m.lists()

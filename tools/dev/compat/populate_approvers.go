@@ -53,9 +53,13 @@ func (m *populator) backupRequests(backup string) {
 
 // requestApproval sends a request of the owner that needs a second approver, and returns its entry in the queue.
 func (m *populator) requestApproval(path string, body object) object {
+	return m.requestApprovalAs("owner", http.MethodPost, path, body)
+}
+
+func (m *populator) requestApprovalAs(as, method, path string, body object) object {
 	queue := func() []object { return objectsAt(m.do("owner", http.MethodGet, clusterRequestsPath, nil), "requests") }
 	before := queue()
-	response, _ := m.send("owner", http.MethodPost, path, body)
+	response, _ := m.send(as, method, path, body)
 
 	for _, entry := range queue() {
 		if !slices.ContainsFunc(before, func(old object) bool { return old["id"] == entry["id"] }) {

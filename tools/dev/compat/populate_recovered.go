@@ -65,6 +65,7 @@ func (m *populator) populateRecovered(p *providers) {
 		object{"status": "disabled"})
 
 	m.departedUsers(p)
+	m.resealedKeys()
 	m.waivedStandby()
 	m.deletedSigningKey()
 	m.handedOverApplication()
@@ -198,8 +199,8 @@ func (m *populator) departedUsers(p *providers) {
 func (m *populator) waivedStandby() {
 	m.withStandby(func() {})
 	m.command("cluster", "rotate-master-key", "--yes", "--wait", "10m")
-	m.command("cluster", "waive-standbys", "2", "--yes")
-	m.recordOnly("master key", "owner", masterKeysPath, object{"active": 2})
+	m.command("cluster", "waive-standbys", "3", "--yes")
+	m.recordOnly("master key", "owner", masterKeysPath, object{"active": 3})
 }
 
 // userCounters leaves a request to change the cluster settings by a user whose record has changed, and a tenant's

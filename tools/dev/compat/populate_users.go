@@ -138,7 +138,7 @@ func (m *populator) policies() {
 }
 
 // backups creates a backup and a schedule.
-func (m *populator) backups() {
+func (m *populator) backups() (id string) {
 	run := m.do("owner", http.MethodPost, "/api/v1/backups", object{"target": "local"})
 	m.do("owner", http.MethodPut, "/api/v1/backup-schedule", object{
 		"every_minutes": 60 * 24 * 365, "target": "local", "keep": 3, "days": 7, "weeks": 4, "months": 12, "rehearse_minutes": 0, "revision": 0,
@@ -146,6 +146,7 @@ func (m *populator) backups() {
 	m.record("backup", "rehearsed", "owner", http.MethodPost, "/api/v1/backups/"+stringAt(run, "backup")+"/rehearse", object{"target": "local"},
 		object{"backup": run["backup"], "problems_found": 0})
 	m.last().partial = true // the report has durations, and counts that depend on when usage is saved
+	return stringAt(run, "backup")
 }
 
 // lists records a GET request for every list and object that the API exposes.
