@@ -9,26 +9,28 @@ import (
 )
 
 // releasedVersion is the newest cluster protocol version that a release supports.
-const releasedVersion = 7
+const releasedVersion = 8
 
 // firstSchemaVersion is the oldest version with a schema file. Fields declare no version before it.
 const firstSchemaVersion = 4
 
 // releasedRejectionsFile has the rejections of all released versions.
-const releasedRejectionsFile = "testdata/rejections-v7.golden"
+const releasedRejectionsFile = "testdata/rejections-v8.golden"
 
 func schemaFile(version uint32) string { return fmt.Sprintf("testdata/schema-v%d.golden", version) }
 
 // frozenFiles holds the SHA-256 digest of each file that describes a released version, so that neither a flag nor a
 // search and replace can change a file along with the code that it pins.
 var frozenFiles = map[string]string{
-	releasedRejectionsFile: "7a6e118faf5fa268fdd914a102815699ee80c90e7a593a08a8e6c842fa2b374e",
+	releasedRejectionsFile: "6512104710ece070fcfd0cd1809d9b60097931d7f021f97c1eedd72a72d619b3",
 	schemaFile(4):          "470da8c156b2eb509338ff63cbb03d4b6ac69d613f60b4906808edf2852717b8",
 	schemaFile(5):          "b91aff466c9aa94c22c3612eea05aa7b0c40b4fb099f245e502cedb9b641d4db",
 	schemaFile(6):          "57d7d66b028052e8880c3f0f3a21280e9532f6fb5be9aa74aa8b7937a3c0f1e6",
 	schemaFile(7):          "65d46a7e0fe8ee44e878936276e0b16884b77022053d7cb0d0d87826fbe19669",
+	schemaFile(8):          "0b100c32ac617986365fad99f4be43526fef80816b14c1a74891e0a0bf553754",
 	recordingFile(6):       "3f199c5b1fa07b4e2be9c628175e8711912beffd1f8531b54affb6aa26737679",
 	recordingFile(7):       "b3124c4e9976b66bf3ee8ef3b1a08ecc9539e46be71e08fc71768353e6557b64",
+	recordingFile(8):       "a6c9908dd59056675735fc67163aa8532fbcfa915abd1bc7649be07846e0a99b",
 }
 
 // frozenLines returns the lines of a file in frozenFiles.
