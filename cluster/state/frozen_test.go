@@ -11,8 +11,8 @@ import (
 // releasedVersion is the newest cluster protocol version that a release supports.
 const releasedVersion = 8
 
-// firstSchemaVersion is the oldest version with a schema file. Fields declare no version before it.
-const firstSchemaVersion = 4
+// firstSchemaVersion is the oldest version with a schema file. That file contains the encodings of all earlier versions.
+const firstSchemaVersion = 7
 
 // releasedRejectionsFile has the rejections of all released versions.
 const releasedRejectionsFile = "testdata/rejections-v8.golden"
@@ -23,9 +23,6 @@ func schemaFile(version uint32) string { return fmt.Sprintf("testdata/schema-v%d
 // search and replace can change a file along with the code that it pins.
 var frozenFiles = map[string]string{
 	releasedRejectionsFile: "6512104710ece070fcfd0cd1809d9b60097931d7f021f97c1eedd72a72d619b3",
-	schemaFile(4):          "470da8c156b2eb509338ff63cbb03d4b6ac69d613f60b4906808edf2852717b8",
-	schemaFile(5):          "b91aff466c9aa94c22c3612eea05aa7b0c40b4fb099f245e502cedb9b641d4db",
-	schemaFile(6):          "57d7d66b028052e8880c3f0f3a21280e9532f6fb5be9aa74aa8b7937a3c0f1e6",
 	schemaFile(7):          "65d46a7e0fe8ee44e878936276e0b16884b77022053d7cb0d0d87826fbe19669",
 	schemaFile(8):          "0b100c32ac617986365fad99f4be43526fef80816b14c1a74891e0a0bf553754",
 	recordingFile(6):       "3f199c5b1fa07b4e2be9c628175e8711912beffd1f8531b54affb6aa26737679",

@@ -16,7 +16,7 @@ import (
 
 var writeSchema = flag.String("write-schema", "", "write the schema of releasedVersion to this `file`, to freeze it")
 
-// addedTables gives the protocol version of each table that was added after firstSchemaVersion. An older node
+// addedTables gives the protocol version of each table that was added after version 4. An older node
 // cannot read a snapshot or backup with such a record, so rules must leave a table empty until its version is finalized.
 var addedTables = map[string]uint32{
 	tableHistory: 5, tableDeletedUsers: 5, tableClusterSettings: 5, tableSettingsRequests: 5, tableCertificates: 6,
