@@ -4,7 +4,7 @@ import "reflect"
 
 // latestVersion is the newest cluster protocol version that this build supports. Tests lower it to simulate an older
 // build.
-var latestVersion uint32 = 8
+var latestVersion uint32 = 9
 
 // LatestVersion returns the newest cluster protocol version that this build supports. A cluster does not use that
 // version until it has been finalized, which requires every active member to support it.
