@@ -19,7 +19,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 )
 
@@ -36,14 +35,14 @@ func ForceNew(ctx context.Context, cfg config.Config, credentialFile string, out
 		_, err := io.WriteString(out, n.unseenWrites(ctx, view))
 		return err
 	}
-	recovered, effects, err := forceNew(ctx, cfg, credentialFile, log, check)
+	recovered, err := forceNew(ctx, cfg, credentialFile, log, check)
 	if err != nil {
 		return err
 	}
 
 	removed := cmp.Or(strings.Join(recovered.Removed, ", "), "none")
 	_, err = fmt.Fprintf(out, "forced a new single-node cluster at Raft index %d; removed: %s\n%s%s",
-		recovered.Index, removed, effects, forceNewAdvice(cfg.Dir()))
+		recovered.Index, removed, recoveryEffects, forceNewAdvice(cfg.Dir()))
 	return err
 }
 
@@ -57,71 +56,58 @@ func forceNewAdvice(dir datadir.Dir) string {
 		dir.Path(datadir.PromotionFile) + " before you start the copy. Otherwise the copy stops every node that it reaches.\n"
 }
 
-// forcedVersion is the cluster protocol version that a promotion and force-new need, and so finalize.
-const forcedVersion = 5
-
-// recoveryEffects returns the lines that describe what a site restore, a promotion or force-new has changed in the state
-// of the given cluster, which is the record from before the recovery. The recovery finalizes at least the given
-// protocol version.
-func recoveryEffects(before *entity.Cluster, finalized uint32) string {
-	text := "reserved version numbers in every key and secret, so the next version number jumps\n" +
-		"charged message budgets for encryptions that may not have been counted; no key was rotated\n"
-	if before.ProtocolVersion() < finalized {
-		text += fmt.Sprintf("finalized cluster protocol version %d, so nodes cannot be rolled back to a release "+
-			"that lacks it\n", finalized)
-	}
-	return text
-}
+// recoveryEffects describes what a site restore, a promotion or force-new has changed in the state.
+const recoveryEffects = "reserved version numbers in every key and secret, so the next version number jumps\n" +
+	"charged message budgets for encryptions that may not have been counted; no key was rotated\n"
 
 // forceNew removes all other members from a stopped node's state. After it has verified the credential, it passes the
-// state to the "check" callback, and changes nothing if the callback returns an error. It also returns the text of
-// recoveryEffects.
+// state to the "check" callback, and changes nothing if the callback returns an error.
 func forceNew(
 	ctx context.Context, cfg config.Config, credentialFile string, log *slog.Logger,
 	check func(n *node, view *cluster.View, voters []string) error,
-) (_ *cluster.Recovered, effects string, err error) {
+) (_ *cluster.Recovered, err error) {
 	if err := cfg.Validate(); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if err := host.ForbidCoreDumps(); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	credential, err := host.ReadSecret(credentialFile, "credential")
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	defer credential.Destroy()
 	n := &node{cfg: cfg, log: log}
 	defer func() { err = errors.Join(err, n.Close()) }()
 	if err := n.lock(); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if n.identity, err = cfg.Dir().ReadIdentity(); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if err := rejectSuperseded(cfg.Dir()); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if err := n.openAudit(); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if err := n.openKeys(ctx, sensitive.Bytes{}); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if err := n.openAuthority(); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	n.peers = n.newPeers()
 	key, err := n.storageKey(ctx, 1)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	defer key.Destroy()
 	if err := n.deriveStorageKeys(ctx); err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if diverged, err := cluster.HasDiverged(cfg.Dir().RaftDir()); err != nil {
-		return nil, "", err
+		return nil, err
 	} else if diverged {
 		log.Warn("this node had stopped because its state differs from the majority's; it may lack keys and " +
 			"revocations, so prefer another node if one survives")
@@ -142,14 +128,13 @@ func forceNew(
 					return err
 				}
 			}
-			effects = recoveryEffects(view.Cluster(), forcedVersion)
 			return begin()
 		})
 	})
 	if err != nil {
-		return nil, "", errors.Join(err, n.hsmOps.ForgetGenerations())
+		return nil, errors.Join(err, n.hsmOps.ForgetGenerations())
 	}
-	return recovered, effects, nil
+	return recovered, nil
 }
 
 // auditForceNew runs the "force" function and writes two audit records. The first is written when that function calls

@@ -108,17 +108,15 @@ func TestForceNewCountsRemovedVoter(t *testing.T) {
 	}
 }
 
-func TestRecoveryEffects(t *testing.T) {
+func TestSiteRestoreEffects(t *testing.T) {
 	t.Parallel()
-	for version, want := range map[struct{ before, finalized uint32 }][]string{
-		{4, 5}: {"reserved version numbers", "charged message budgets", "finalized cluster protocol version 5"},
-		{5, 5}: {"reserved version numbers", "charged message budgets"},
-		{5, 6}: {"reserved version numbers", "charged message budgets", "finalized cluster protocol version 6"},
-		{6, 5}: {"reserved version numbers", "charged message budgets"},
+	for version, want := range map[uint32][]string{
+		NewestCommand() - 1: {"reserved version numbers", "charged message budgets", "finalized cluster protocol version"},
+		NewestCommand():     {"reserved version numbers", "charged message budgets"},
 	} {
-		lines := slices.Collect(strings.Lines(recoveryEffects(&entity.Cluster{CommandVersion: version.before}, version.finalized)))
+		lines := slices.Collect(strings.Lines(siteRestoreEffects(&entity.Cluster{CommandVersion: version})))
 		if !slices.EqualFunc(lines, want, strings.HasPrefix) {
-			t.Errorf("with the versions %+v, the lines are %q", version, lines)
+			t.Errorf("backup at version %d: got %q, want lines that begin with %q", version, lines, want)
 		}
 	}
 }

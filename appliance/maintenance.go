@@ -115,7 +115,7 @@ func SetCustodians(ctx context.Context, cfg config.Config, file string, out io.W
 	ctx, cancel := deadline.WithTimeout(ctx, custodiansTimeout)
 	defer cancel()
 	if n.awaitQuorum(ctx); ctx.Err() != nil {
-		return errors.New("the cluster has no quorum; start the other nodes and retry")
+		return n.whyNotServing("the cluster has no quorum; start the other nodes and retry")
 	}
 	if c, err = n.engine.MasterKeys.SetCustodians(ctx, n.custodiansCall(), c); err != nil {
 		return err
@@ -163,7 +163,7 @@ func RecoverAccess(
 	ctx, cancel := deadline.WithTimeout(ctx, recoverTimeout)
 	defer cancel()
 	if n.awaitQuorum(ctx); ctx.Err() != nil {
-		return errors.New("the cluster has no quorum; start the other nodes and retry, or see 'cryptoserved " +
+		return n.whyNotServing("the cluster has no quorum; start the other nodes and retry, or see 'cryptoserved " +
 			"cluster force-new --help'")
 	}
 	code, hash := auth.NewInviteCode()

@@ -49,7 +49,7 @@ func (n *node) announceMember(ctx context.Context) {
 	if n.peers.Standalone() && len(n.cluster.View().ActiveMembers()) != 1 {
 		return // a node without a cluster port gets a member record only when it needs one
 	}
-	n.awaitQuorum(ctx)
+	n.awaitRaft(ctx)
 	for ctx.Err() == nil {
 		self := n.memberRecord()
 		if before := n.cluster.View().Member(self.ID); before != nil && n.cfg.Cluster.Name == "" {

@@ -367,9 +367,17 @@ func (n *node) openCertificates() error { return n.pki.OpenServer(n.config().Ser
 // quorumNoticeDelay is how long a starting node waits for a quorum before it logs that it is waiting.
 const quorumNoticeDelay = 5 * time.Second
 
-// awaitQuorum waits until this node has applied all committed entries and holds a lease, which allows it to serve
-// requests from its local state. In a single-node cluster it returns almost immediately.
+// awaitQuorum waits until this node can serve requests from its local state: it has applied all committed entries, holds
+// a lease, and the cluster is at the minimum protocol version. In a single-node cluster it returns almost immediately.
 func (n *node) awaitQuorum(ctx context.Context) {
+	n.awaitRaft(ctx)
+	if ctx.Err() == nil {
+		n.reachMinimumVersion(ctx)
+	}
+}
+
+// awaitRaft is the part of awaitQuorum that does not need the engine.
+func (n *node) awaitRaft(ctx context.Context) {
 	notice := time.AfterFunc(quorumNoticeDelay, func() {
 		n.log.Info("waiting for quorum",
 			"state", n.cluster.Status().Reason)

@@ -64,6 +64,13 @@ func (n *node) runPeriodicRound(ctx context.Context) {
 	if err := n.pki.SaveTrusted(); n.isNewFailure("trusted", err) {
 		n.log.Error("failed to write node identity file", "error", err)
 	}
+
+	if n.engine.Admission.AtMinimumVersion() { // the steps above may be what a node needs to reach it
+		n.runEngineTasks(ctx)
+	}
+}
+
+func (n *node) runEngineTasks(ctx context.Context) {
 	if n.usesCurrent("sign_in") {
 		if err := n.engine.Users.EndOrphanedSessions(ctx); n.isNewFailure("orphaned sessions", err) {
 			n.log.Warn("failed to revoke sessions of a directory that is no longer configured; retrying", "error", err)

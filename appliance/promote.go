@@ -44,8 +44,8 @@ func Promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Wr
 
 func promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Writer, log *slog.Logger) error {
 	check := func(n *node, view *cluster.View, _ []string) error { return n.checkPromotion(ctx, view, o, out) }
-	recovered, effects, err := forceNew(ctx, cfg, o.CredentialFile, log, check)
-	var result string
+	recovered, err := forceNew(ctx, cfg, o.CredentialFile, log, check)
+	var result, effects string
 	switch {
 	case errors.Is(err, errAlreadyPromoted): // the previous attempt may have been interrupted
 		result = "this node is already the only member of its cluster"
@@ -54,6 +54,7 @@ func promote(ctx context.Context, cfg config.Config, o PromoteOptions, out io.Wr
 	default:
 		result = fmt.Sprintf("promoted this standby to a single-node cluster at Raft index %d; removed: %s",
 			recovered.Index, strings.Join(recovered.Removed, ", "))
+		effects = recoveryEffects
 	}
 	if err := cfg.Dir().SetStandby(false); err != nil {
 		return err

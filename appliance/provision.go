@@ -55,7 +55,7 @@ func (n *node) provision(ctx context.Context, populate func(context.Context) err
 // createCluster opens the engine and commits the cluster record.
 func (n *node) createCluster(ctx context.Context) error {
 	n.identity.MasterKCV = hex.EncodeToString(n.hsm.MasterKCV())
-	n.awaitQuorum(ctx)
+	n.awaitRaft(ctx)
 	if err := n.openEngine(); err != nil {
 		return err
 	}

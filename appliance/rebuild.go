@@ -11,6 +11,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/cluster"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/usecase"
 )
 
 // Rebuild sets aside the replicated state of a node that has stopped because it diverged. The node must not be running.
@@ -42,13 +43,17 @@ func Rebuild(cfg config.Config, out io.Writer) (err error) {
 // errDiverged has the kind that makes clients try another node.
 var errDiverged = fault.New(fault.StaleReplica, "appliance.diverged", health.Diverged+" Use another node.")
 
-// stopped returns an error if this node must serve nothing because it is superseded or its state has diverged.
+// stopped returns an error if this node must serve nothing because it is superseded, its state has diverged, or the
+// cluster is below the minimum protocol version.
 func (n *node) stopped() error {
 	if n.peers.Superseded() {
 		return errSupersededRequest
 	}
 	if n.cluster.Diverged() {
 		return errDiverged
+	}
+	if n.minimumVersionProblem() != nil {
+		return usecase.ErrBelowMinimumVersion
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/backups"
@@ -114,8 +115,18 @@ func restore(ctx context.Context, cfg config.Config, from string, out io.Writer,
 
 	_, err = fmt.Fprintf(out, "restored %s (age %s): %d records from %s into the new cluster %s\n%s%s",
 		s.Manifest.ID, s.Age(time.Now()).Round(time.Second), s.Report.Records, s.Cluster.ID, n.identity.ClusterID,
-		recoveryEffects(s.Cluster, n.cluster.View().Cluster().ProtocolVersion()), restoreAdvice(&s.Report, recovered))
+		siteRestoreEffects(s.Cluster), restoreAdvice(&s.Report, recovered))
 	return err
+}
+
+// siteRestoreEffects describes what a site restore has changed in the state of the backup's cluster. The new cluster
+// begins at the newest protocol version.
+func siteRestoreEffects(backup *entity.Cluster) string {
+	if backup.ProtocolVersion() == command.LatestVersion() {
+		return recoveryEffects
+	}
+	return recoveryEffects + fmt.Sprintf("finalized cluster protocol version %d, so nodes cannot be rolled back to a "+
+		"release that lacks it\n", command.LatestVersion())
 }
 
 // restoreAdvice returns the steps that follow a site restore. If recovered is set, the HSM received its keys from the
@@ -247,7 +258,7 @@ func (n *node) openForRestore(ctx context.Context) error {
 	if err := n.openCluster(ctx); err != nil {
 		return err
 	}
-	n.awaitQuorum(ctx)
+	n.awaitRaft(ctx)
 	return n.openEngine()
 }
 

@@ -51,7 +51,7 @@ func TestRestoreCreatesNewCluster(t *testing.T) {
 	if err := Restore(t.Context(), cfg, "", &out, log); err != nil { // an empty path selects the newest backup
 		t.Fatal(err)
 	}
-	if !bytes.Contains(out.Bytes(), []byte(id)) || !bytes.Contains(out.Bytes(), []byte(recoveryEffects(record, NewestCommand()))) {
+	if !bytes.Contains(out.Bytes(), []byte(id)) || !bytes.Contains(out.Bytes(), []byte(siteRestoreEffects(record))) {
 		t.Errorf("it says %q", &out)
 	}
 	if !strings.Contains(out.String(), "still uses this partition") {

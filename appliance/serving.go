@@ -51,6 +51,10 @@ func (n *node) obstacle() *obstacle {
 		return &obstacle{detail: detail, brief: "its audit log cannot be written"}
 	}
 
+	if problem := n.minimumVersionProblem(); problem != nil {
+		return &obstacle{detail: problem.Detail, brief: "it waits for the other nodes to be upgraded"}
+	}
+
 	return cmp.Or(n.masterKeyObstacle(), n.settingsObstacle()) // the settings may need that master key
 }
 
@@ -82,6 +86,9 @@ func (n *node) masterKeyObstacle() *obstacle {
 func (n *node) ready() error {
 	const op = "appliance.ready"
 
+	if problem := n.minimumVersionProblem(); problem != nil { // has more detail than stopped
+		return fault.New(fault.StaleReplica, op, problem.Detail)
+	}
 	if err := n.stopped(); err != nil {
 		return err
 	}

@@ -151,6 +151,7 @@ func (n *node) conditions() health.Conditions {
 		Backups:      n.engine.Backups.BackupProblem(),
 		SplitBrain:   n.peers.SplitBrainFinding(time.Now()),
 		Superseded:   n.peers.SupersededFinding(),
+		OldProtocol:  n.minimumVersionProblem(),
 		Certificates: n.pki.Finding(now),
 		Clock:        n.clockFinding(),
 		MasterKey:    n.engine.MasterKeys.MissingMasterKey(),

@@ -27,6 +27,7 @@ type Base struct {
 	// MinTimeout is the lower bound of Timeout. It is zero except in tests.
 	MinTimeout time.Duration
 
+	gate       *versionGate // the same value as Store
 	audit      AuditLog
 	implicit   func(entity.ClientName) error // see GuardImplicit
 	mayCommit  func(command.Command) error   // see GuardCommits
@@ -46,7 +47,8 @@ type Base struct {
 
 // New returns a Base with empty rate limiters.
 func New(store Store, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
-	b := &Base{Store: store, Log: log, Now: now, audit: audit, limits: newLimits(),
+	gate := &versionGate{Store: store}
+	b := &Base{Store: gate, gate: gate, Log: log, Now: now, audit: audit, limits: newLimits(),
 		throttles: newThrottles(), work: newWorkQueues(), rotations: NewKeyedLock()}
 	b.SetRelyingParty(relyingParty)
 	return b

@@ -50,6 +50,7 @@ type Conditions struct {
 	Backups    *nodes.Problem
 
 	Superseded   *nodes.Problem // a promotion has stopped the node
+	OldProtocol  *nodes.Problem // the cluster is below the minimum protocol version
 	SplitBrain   *nodes.Problem
 	Certificates *nodes.Problem
 	Clock        *nodes.Problem
@@ -80,6 +81,10 @@ func Evaluate(
 	diverged := raft.Digests.DivergedAt != 0
 	switch {
 	case diverged: // addDigests explains why the node has no lease
+	case c.OldProtocol != nil:
+		r.addCode(wire.StateFailed, c.OldProtocol.Code, c.OldProtocol.Detail, c.OldProtocol.NextStep)
+		c.Dialed = nil  // the node has a quorum
+		c.Backups = nil // the backups have not been checked yet
 	case raft.Standby && (raft.Healthy || c.RejectedBy == 0):
 		r.addStandby(raft.Healthy)
 		c.Backups = nil // the other nodes create and check the backups

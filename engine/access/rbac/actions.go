@@ -248,7 +248,7 @@ var (
 	DecideJoin         = define("cluster.join-decide", operator, mutating, NoConfirm, EventUpdate)
 	RemoveMember       = define("cluster.remove", operator, mutating, ConfirmName, EventDelete)
 	TransferLeadership = define("cluster.transfer", operator, mutating, ConfirmPlan, EventUpdate)
-	FinalizeVersion    = define("cluster.finalise", operator, mutating, ConfirmPlan, EventUpdate)
+	FinalizeVersion    = define("cluster.finalise", operator|appliance, mutating, ConfirmPlan, EventUpdate)
 	SealNode           = define("node.seal", operator, mutating, ConfirmName, EventUpdate)
 	// UpgradeNode restarts a node into the installed version.
 	UpgradeNode       = define("node.upgrade", operator, mutating, ConfirmPlan, EventUpdate)

@@ -6,6 +6,10 @@ import "reflect"
 // build.
 var latestVersion uint32 = 9
 
+// MinimumVersion is the oldest cluster protocol version at which this build serves requests. It is the previous
+// release's newest version. Below it, a node only replays and votes until the cluster has finalized it.
+const MinimumVersion uint32 = 8
+
 // LatestVersion returns the newest cluster protocol version that this build supports. A cluster does not use that
 // version until it has been finalized, which requires every active member to support it.
 func LatestVersion() uint32 { return latestVersion }

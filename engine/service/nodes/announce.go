@@ -55,8 +55,6 @@ func (s *Service) CheckMemberName(id, name string) error {
 		return errors.New("the new name is invalid; see 'cryptoserved config check FILE'")
 	case slices.ContainsFunc(view.Members(), taken):
 		return errors.New("another member has the new name")
-	case !view.Cluster().Since4():
-		return errors.New("renaming requires cluster protocol version 4; " + fault.FinalizeAdvice(4))
 	}
 	return nil
 }
