@@ -52,43 +52,9 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	})
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	var loops sync.WaitGroup
 	n.hsm.AnnounceKeygen(n.announceKeygen)
-	loops.Go(func() { _ = n.hsm.Run(background) }) // always returns nil
-	loops.Go(func() { n.hsm.WatchJoinKeys(background) })
-	loops.Go(func() { n.pki.Server().Run(background, certificateCheckInterval) })
-	loops.Go(func() { n.pki.KMIP().Run(background) })
-	loops.Go(func() { n.watchState(background) })
-	loops.Go(func() { n.maintainLocalState(background) })
-	loops.Go(func() { n.watchClock(background) })
-	loops.Go(func() { n.watchResources(background) })
-	loops.Go(func() { n.watchFiles(background) })
-	loops.Go(func() { n.watchSettings(background) })
-	loops.Go(func() { n.watchDifferences(background) })
-	periodic := time.NewTicker(periodicInterval)
-	defer periodic.Stop()
-	loops.Go(func() { n.runPeriodicTasks(background, periodic.C) })
-	loops.Go(func() { n.verifyHSMKeys(background) })
-	loops.Go(func() { n.watchDirectories(background) })
-	loops.Go(func() { n.watchIssuers(background) })
-	loops.Go(func() { n.watchExpiries(background) })
-	loops.Go(func() { n.announceMember(background) })
-	loops.Go(func() { n.watchAddresses(background) })
-	loops.Go(func() { n.watchDependencies(background) })
-	loops.Go(func() { n.runMasterKeyRotation(background) })
-	loops.Go(func() { n.retention.Run(background) })
-	loops.Go(func() { n.maintenance.Watch(background, n.audit) })
-	loops.Go(func() { n.audit.RunTallies(background) })
-	loops.Go(func() { n.signer.Run(background) })
-	loops.Go(func() { n.archive.Run(background, n.signer, n.cfg.Audit.WitnessKeys()) })
-	loops.Go(func() { n.watchCluster(background) })
-	loops.Go(func() { n.watchPeerHealth(background) })
-	loops.Go(func() { n.peers.WatchSharedHSM(background, n.cfg.Dir(), n.allFacts) })
-	loops.Go(func() { n.peers.WatchPreviousCluster(background) })
-	loops.Go(func() { n.peers.RelaySupersession(background) })
-	loops.Go(func() { n.signer.Watch(background, n.auditLogs, n.engine.Admission.HasLease) })
-	loops.Go(func() { n.peers.ShareBudgets(background) })
-	loops.Go(func() { n.peers.MaintainEndorsements(background) })
+	loops := startLoops(background, n.loops(), n.awaitMinimumVersion)
+
 	served := make(chan error, len(listeners))
 	var serving sync.WaitGroup
 	for _, l := range listeners {
@@ -99,7 +65,6 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	defer stopLocal()
 	// The unit becomes active without waiting for a quorum, which may need nodes that are started after this one.
 	n.systemd().Ready(n.unitStatus())
-	loops.Go(func() { n.systemd().RunWatchdog(background, func() { n.state() }) })
 	failure := n.awaitStop(ctx, served, func() error { return ready(address) })
 	if !errors.Is(failure, ErrSealed) && !errors.Is(failure, ErrUpgrade) {
 		// Report stopping to systemd only if the process exits. After a seal or an upgrade it re-executes, so the
@@ -129,7 +94,7 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 	}
 	n.flushArchive(background, failure)
 	stop()
-	return errors.Join(failure, err, waitFor(&loops, stopTimeout))
+	return errors.Join(failure, err, awaitLoops(loops, stopTimeout))
 }
 
 // awaitStop calls the "ready" callback once the node holds a lease and can serve requests. It then blocks until the
@@ -180,23 +145,6 @@ func (n *node) awaitStop(ctx context.Context, served <-chan error, ready func() 
 			n.systemd().Status(n.unitStatus())
 			leased = nil
 		}
-	}
-}
-
-// waitFor waits for goroutines up to timeout, so that a hung HSM call cannot block shutdown.
-func waitFor(goroutines *sync.WaitGroup, timeout time.Duration) error {
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		goroutines.Wait()
-	}()
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-ended:
-		return nil
-	case <-timer.C:
-		return errors.New("timed out waiting for a background task that is blocked on the HSM or the disk")
 	}
 }
 

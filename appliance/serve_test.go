@@ -6,15 +6,13 @@ import (
 	"net"
 	"runtime"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
-// runningLoops returns the number of background loops started by serve that are still running.
-func runningLoops() (n int) {
+// countLoops returns the number of background loops started by serve that are still running.
+func countLoops() (n int) {
 	stacks := make([]byte, 1<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	for _, loop := range []string{"hsm.(*Token).Run(", "pki.(*ServerCertificates).Run(", "appliance.(*node).watchState(", "appliance.(*node).runPeriodicTasks("} {
@@ -42,7 +40,7 @@ func TestServeLeavesNothingRunning(t *testing.T) {
 			var address string
 			err := n.serve(ctx, func(a string) error {
 				address = a
-				for runningLoops() < 4 { // wait until all loops have started
+				for countLoops() < 4 { // wait until all loops have started
 					runtime.Gosched()
 				}
 				return c.ready(stop)
@@ -50,7 +48,7 @@ func TestServeLeavesNothingRunning(t *testing.T) {
 			if !errors.Is(err, c.want) {
 				t.Errorf("serve returned %v, want %v", err, c.want)
 			}
-			if n := runningLoops(); n > 0 {
+			if n := countLoops(); n > 0 {
 				t.Errorf("%d loops still run", n)
 			}
 			conn, err := net.DialTimeout("tcp", address, time.Minute)
@@ -62,24 +60,4 @@ func TestServeLeavesNothingRunning(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestWaitFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var tasks sync.WaitGroup
-		ended := false
-		tasks.Go(func() {
-			<-time.After(3 * time.Second)
-			ended = true
-		})
-		if err := waitFor(&tasks, time.Minute); err != nil || !ended {
-			t.Errorf("the task has ended: %v, %v", ended, err)
-		}
-		release := make(chan struct{})
-		tasks.Go(func() { <-release })
-		if err := waitFor(&tasks, time.Minute); err == nil {
-			t.Error("a task that does not end is not reported")
-		}
-		close(release)
-	})
 }
