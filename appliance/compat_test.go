@@ -30,11 +30,7 @@ import (
 // TestCompatReleasedNodesOpen starts a node on the data directory of each released version and checks its responses to
 // the stored requests.
 func TestCompatReleasedNodesOpen(t *testing.T) {
-	versions, err := compat.Versions()
-	if err != nil || len(versions) == 0 {
-		t.Fatalf("got released versions %v, %v, want at least one", versions, err)
-	}
-	for _, v := range versions {
+	for _, v := range compat.Versions() {
 		for _, archive := range compat.Nodes(v) {
 			t.Run(v+" "+archive, func(t *testing.T) { openReleased(t, v, archive) })
 		}
@@ -163,10 +159,6 @@ func serveAt(t *testing.T, dir string, from time.Time) served {
 // TestCompatConfigurationLoads loads the configuration file of each released version, which sets every key, and checks
 // that all values are preserved.
 func TestCompatConfigurationLoads(t *testing.T) {
-	versions, err := compat.Versions()
-	if err != nil {
-		t.Fatal(err)
-	}
 	asJSON := func(raw []byte) []byte {
 		var values any
 		if err := yaml.Unmarshal(raw, &values); err != nil {
@@ -178,7 +170,7 @@ func TestCompatConfigurationLoads(t *testing.T) {
 		}
 		return out
 	}
-	for _, v := range versions {
+	for _, v := range compat.Versions() {
 		released, err := compat.File(v, datadir.ConfigFile)
 		if err != nil {
 			t.Fatal(err)
@@ -212,10 +204,6 @@ const settingsFile = "settings.yaml"
 
 // TestCompatClusterSettingsLoad requires that a node's configuration accepts the cluster settings of each release.
 func TestCompatClusterSettingsLoad(t *testing.T) {
-	versions, err := compat.Versions()
-	if err != nil {
-		t.Fatal(err)
-	}
 	path := filepath.Join(t.TempDir(), datadir.ConfigFile)
 	if err := os.WriteFile(path, []byte("version: 1\ndata_dir: /srv/cryptoserve\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -224,6 +212,7 @@ func TestCompatClusterSettingsLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	versions := compat.Versions()
 	for _, v := range versions[slices.Index(versions, "v5"):] {
 		values, err := clustersettings.Parse(releasedYAML(t, v, settingsFile))
 		if err == nil {

@@ -18,15 +18,15 @@ import (
 	"cryptoserve/tools/dev/compat"
 )
 
-// emptyTables gives the reason for each table that has no record in the data of the newest release. The only valid
+// emptyTables gives the reason for each table that has no record in the data of the previous release. The only valid
 // reason is that the release cannot create one, as with a table that was added later.
 var emptyTables = map[string]string{}
 
 // TestCompatDataCoversEveryTable keeps a kind of record from being forgotten when a release is recorded. A rehearsal
 // counts the records in every table of package state.
 func TestCompatDataCoversEveryTable(t *testing.T) {
-	dir, newest := filepath.Join(t.TempDir(), "D"), newestRelease(t)
-	m, err := compat.Unpack(newest, compat.MainNode, dir)
+	dir := filepath.Join(t.TempDir(), "D")
+	m, err := compat.Unpack(compat.Previous, compat.MainNode, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,19 +53,19 @@ func TestCompatDataCoversEveryTable(t *testing.T) {
 	for _, table := range report.Tables {
 		switch _, excepted := emptyTables[table.Name]; {
 		case table.Records == 0 && !excepted:
-			t.Errorf("table %s has no record in %s; extend the recorder in tools/dev/compat, or explain it in emptyTables", table.Name, newest)
+			t.Errorf("table %s has no record in %s; extend the recorder in tools/dev/compat, or explain it in emptyTables",
+				table.Name, compat.Previous)
 		case table.Records > 0 && excepted:
-			t.Errorf("table %s has records in %s; remove it from emptyTables", table.Name, newest)
+			t.Errorf("table %s has records in %s; remove it from emptyTables", table.Name, compat.Previous)
 		}
 	}
-	compat.Report(t, "node of "+newest, "tables with records", len(report.Tables)-len(emptyTables))
+	compat.Report(t, "node of "+compat.Previous, "tables with records", len(report.Tables)-len(emptyTables))
 }
 
-// TestCompatConfigurationCoversEveryKey requires the YAML files of the newest release to set every key in that
+// TestCompatConfigurationCoversEveryKey requires the YAML files of the previous release to set every key in that
 // release's reference page.
 func TestCompatConfigurationCoversEveryKey(t *testing.T) {
-	newest := newestRelease(t)
-	source, err := compat.Source(t.Context(), newest)
+	source, err := compat.Source(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestCompatConfigurationCoversEveryKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings := []any{releasedYAML(t, newest, datadir.ConfigFile), releasedYAML(t, newest, settingsFile)}
+	settings := []any{releasedYAML(t, compat.Previous, datadir.ConfigFile), releasedYAML(t, compat.Previous, settingsFile)}
 	keys := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllSubmatch(page, -1)
 	if len(keys) == 0 {
 		t.Fatal("the reference page lists no keys")
@@ -81,7 +81,7 @@ func TestCompatConfigurationCoversEveryKey(t *testing.T) {
 	for _, key := range keys {
 		const exclusive = "hsm.softhsm_dir" // cannot be combined with hsm.slot and others; earlier releases' files set it
 		if string(key[1]) != exclusive && !setsKey(settings, strings.Split(strings.ReplaceAll(string(key[1]), "[]", ""), ".")) {
-			t.Errorf("neither config.yaml nor settings.yaml of %s sets %s", newest, key[1])
+			t.Errorf("neither config.yaml nor settings.yaml of %s sets %s", compat.Previous, key[1])
 		}
 	}
 }
@@ -96,13 +96,4 @@ func setsKey(value any, path []string) bool {
 	}
 	section, _ := value.(map[string]any)
 	return setsKey(section[path[0]], path[1:])
-}
-
-func newestRelease(t *testing.T) string {
-	t.Helper()
-	versions, err := compat.Versions()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return versions[len(versions)-1]
 }

@@ -3,7 +3,6 @@
 package appliance
 
 import (
-	"fmt"
 	"log/slog"
 	"maps"
 	"path/filepath"
@@ -17,7 +16,7 @@ import (
 	"cryptoserve/tools/dev/compat"
 )
 
-// unsetFields gives the reason for each field that no record in the data of the newest release sets.
+// unsetFields gives the reason for each field that no record in the data of the previous release sets.
 var unsetFields = map[string]string{
 	"state.history.Restore":   "set only during a restore, which the recorder cannot interrupt at a chosen point",
 	"state.history.Restoring": "set together with Restore",
@@ -35,27 +34,26 @@ var unsetFields = map[string]string{
 // TestCompatDataCoversEveryField keeps a stored field from being forgotten when a release is recorded. It covers what
 // was added after version 4: the fields that declare a version, the fields inside those, and the fields of new tables.
 func TestCompatDataCoversEveryField(t *testing.T) {
-	newest := newestRelease(t)
-	c := fieldCoverage{set: map[string]bool{}}
-	if _, err := fmt.Sscanf(newest, "v%d", &c.version); err != nil {
-		t.Fatal(err)
-	}
+	c := fieldCoverage{version: compat.PreviousProtocol, set: map[string]bool{}}
 	oldTables := map[string]bool{}
 	eachStoredRecord(t, "v4", compat.MainNode, func(table string, _ any) { oldTables[table] = true })
-	for _, archive := range compat.Nodes(newest) {
-		eachStoredRecord(t, newest, archive, func(table string, record any) { c.visit(reflect.ValueOf(record), !oldTables[table]) })
+	for _, archive := range compat.Nodes(compat.Previous) {
+		eachStoredRecord(t, compat.Previous, archive, func(table string, record any) {
+			c.visit(reflect.ValueOf(record), !oldTables[table])
+		})
 	}
 	for _, field := range slices.Sorted(maps.Keys(c.set)) {
 		if !c.set[field] && unsetFields[field] == "" {
-			t.Errorf("no record in %s sets %s; extend the recorder in tools/dev/compat, or explain it in unsetFields", newest, field)
+			t.Errorf("no record in %s sets %s; extend the recorder in tools/dev/compat, or explain it in unsetFields",
+				compat.Previous, field)
 		}
 	}
 	for field := range unsetFields {
 		if set, known := c.set[field]; set || !known {
-			t.Errorf("%s is set in %s or does not exist; remove it from unsetFields", field, newest)
+			t.Errorf("%s is set in %s or does not exist; remove it from unsetFields", field, compat.Previous)
 		}
 	}
-	compat.Report(t, "nodes of "+newest, "newer fields with values", len(c.set)-len(unsetFields))
+	compat.Report(t, "nodes of "+compat.Previous, "newer fields with values", len(c.set)-len(unsetFields))
 }
 
 // fieldCoverage collects the fields that records set.

@@ -9,7 +9,7 @@ import (
 	"cryptoserve/tools/dev/compat"
 )
 
-// TestCompatCommandLine requires every command, flag and exit code of the released CLIs.
+// TestCompatCommandLine requires every command, flag and exit code of the previous release's CLI.
 func TestCompatCommandLine(t *testing.T) {
 	facts := compat.Commands((&app{}).root())
 	for status := 400; status < 600; status++ {

@@ -10,7 +10,7 @@ import (
 	"cryptoserve/tools/dev/compat"
 )
 
-// TestCompatCommandLine checks that every command, flag and exit code of the released versions still exists.
+// TestCompatCommandLine checks that every command, flag and exit code of the previous release still exists.
 func TestCompatCommandLine(t *testing.T) {
 	facts := compat.Commands(newRootCommand(io.Discard, io.Discard))
 	for name, err := range map[string]error{

@@ -31,12 +31,13 @@ var latestVersion uint32
 
 func init() {
 	latestVersion--
-	appliance.Version = "1.0.0-previous"
+	appliance.Version = "1.6.0"
 }
 `
 
-// buildPreviousVersion builds the current daemon with an older version number and the previous cluster protocol version.
-// Only its main package is recompiled. TestCompatRollingUpgrade upgrades real releases.
+// buildPreviousVersion builds the current daemon with the previous release's number and cluster protocol version, so that
+// the whole procedure runs in the current console. Only its main package is recompiled. TestCompatRollingUpgrade upgrades
+// the real release.
 func buildPreviousVersion(t *testing.T) string {
 	t.Helper()
 	s, dir := &site{t: t}, t.TempDir()

@@ -52,10 +52,10 @@ func testOutages(t *testing.T) {
 	noError(t, forEach(c.nodes, neverExited))
 }
 
-// testOutagesDuringUpgrade upgrades the newest release in four phases: with one, two and three upgraded nodes, and
+// testOutagesDuringUpgrade upgrades the previous release in four phases: with one, two and three upgraded nodes, and
 // finalized. Only a process of the release may end by itself.
 func testOutagesDuringUpgrade(t *testing.T) {
-	released, err := compat.Daemon(t.Context(), fmt.Sprint("v", command.LatestVersion()-1))
+	released, err := compat.Daemon(t.Context())
 	noError(t, err)
 
 	c := prepareInstalledCluster(t, mountVolumes)
@@ -89,8 +89,7 @@ func testOutagesDuringUpgrade(t *testing.T) {
 	}
 }
 
-// finalizeAmidFaults finalizes under packet loss, and then partitions a follower for longer than a lease. That follower
-// may hold a lease of either protocol version.
+// finalizeAmidFaults finalizes under packet loss, and then partitions a follower for longer than a lease.
 func finalizeAmidFaults(t *testing.T, c *realCluster) {
 	ctx := t.Context()
 	noError(t, c.awaitHealthy(ctx, len(c.nodes)))

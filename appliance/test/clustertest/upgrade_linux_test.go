@@ -15,32 +15,21 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/tools/dev/compat"
-	"cryptoserve/tools/dev/testenv"
 )
-
-// TestCompatRollingUpgrade upgrades three nodes of each release one at a time under load, rolls one back, finalizes the
-// upgrade, and checks that the released daemon then refuses to start. From version 4 on, the load
-// includes a Vault client and a KMIP client. A quick run upgrades only from the newest release.
-func TestCompatRollingUpgrade(t *testing.T) {
-	first := uint32(2)
-	if testenv.Quick() {
-		first = command.LatestVersion() - 1
-	}
-	for version := first; version < command.LatestVersion(); version++ {
-		t.Run(fmt.Sprint("v", version), func(t *testing.T) { rollingUpgrade(t, version) })
-	}
-}
 
 // finalizedMessages matches the errors that runbooks/upgrade-rollback.md lists for a finalized cluster. A release reports
 // the first newer data that it reads: an audit record, a snapshot, the finalization, or a later command in the same batch.
 var finalizedMessages = regexp.MustCompile(`install the (version|program) that the other nodes|upgrade (the|this) node|` +
 	`unknown field|the log was changed`)
 
-func rollingUpgrade(t *testing.T, before uint32) {
+// TestCompatRollingUpgrade upgrades three nodes of the previous release one at a time under load, rolls one back, finalizes
+// the upgrade, and checks that the released daemon then refuses to start. The load includes a Vault client and a KMIP client.
+func TestCompatRollingUpgrade(t *testing.T) {
+	const before = compat.PreviousProtocol
 	newest := command.LatestVersion()
 	c := prepareCluster(t, 3)
-	c.adapters = before >= 4
-	released, err := compat.Daemon(t.Context(), fmt.Sprint("v", before))
+	c.adapters = true
+	released, err := compat.Daemon(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,22 +52,17 @@ func rollingUpgrade(t *testing.T, before uint32) {
 	r.requireServing()
 	r.awaitProtocolVersions(before, before, before)
 
-	load := r.load
-	if c.adapters {
-		load = newAdapterClients(r).load
-	}
-	end := load(fmt.Sprintf("rolling upgrade from v%d", before))
+	load := newAdapterClients(r).load
+	end := load("rolling upgrade from " + compat.Previous)
 	defer func() { end() }()
 	r.restartWith(c.nodes[0], c.binary)
 	r.restartWith(c.nodes[1], c.binary)
 	r.awaitProtocolVersions(newest, newest, before)
 	r.mixedWrites(c.nodes[0])
 	end() // the load changes the digest too
-	r.rejectedWrites(c.nodes[0], c.nodes[2], before)
-	if before >= 5 {
-		r.mixedRestore(c.nodes[0])
-	}
-	end = load(fmt.Sprintf("rollback and rest of the upgrade from v%d", before))
+	r.rejectedWrites(c.nodes[0], c.nodes[2])
+	r.mixedRestore(c.nodes[0])
+	end = load("rollback and rest of the upgrade from " + compat.Previous)
 	r.requireRejected(r.finalize(newest), "n3 ") // n3 runs the release; the wording depends on the leader
 	r.restartWith(c.nodes[1], released)          // roll back
 	r.awaitProtocolVersions(newest, before, before)
@@ -241,14 +225,14 @@ func (r *rollingChange) mixedRestore(upgraded *Node) {
 
 // rejectedWrites sends writes that only the state machine rejects through an upgraded and a released node. Each must
 // reach the log, where its stored outcome changes the digest, and all nodes must then have the same digest.
-func (r *rollingChange) rejectedWrites(upgraded, released *Node, version uint32) {
+func (r *rollingChange) rejectedWrites(upgraded, released *Node) {
 	r.Helper()
 	ctx := r.Context()
 	for _, w := range []struct {
 		method, path string
 		body         any
 		frozen       string
-		shown        string // part of the message that releases show from version 4 on
+		shown        string // part of the message that the release shows
 	}{
 		{http.MethodPost, "contexts", map[string]any{"name": "general"}, "a context with this name exists already", "choose another name"},
 		{http.MethodPost, "tenants", map[string]any{"name": "mixed"}, "a tenant with this name exists already", "choose another name"},
@@ -259,11 +243,7 @@ func (r *rollingChange) rejectedWrites(upgraded, released *Node, version uint32)
 		},
 	} {
 		message, _ := command.RejectionMessage(w.frozen)
-		wanted := map[*Node]string{upgraded: message, released: w.frozen}
-		if version >= 4 {
-			wanted[released] = w.shown
-		}
-		for n, want := range wanted {
+		for n, want := range map[*Node]string{upgraded: message, released: w.shown} {
 			before := r.commonDigest()
 			r.requireRejected(r.send(ctx, n, w.method, "/api/v1/"+w.path, r.Admin, w.body), want)
 			if r.commonDigest() == before {

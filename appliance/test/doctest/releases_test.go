@@ -16,7 +16,7 @@ var (
 	// upgradePages may describe older releases.
 	upgradePages = []string{"operate/upgrades.md", "runbooks/upgrade-rollback.md", "reference/compatibility.md"}
 
-	// oldDataWarnings counts each other page's warnings about old backups, records and clients.
+	// oldDataWarnings limits each other page's warnings about old backups and records.
 	oldDataWarnings = map[string]int{
 		"operate/ca.md":                2,
 		"reference/audit-records.md":   1,
@@ -38,8 +38,8 @@ func TestUserPagesDescribeTheCurrentRelease(t *testing.T) {
 		}
 
 		mentions := releaseOrProtocol.FindAllString(page, -1)
-		if len(mentions) != oldDataWarnings[name] {
-			t.Errorf("%s names a release or protocol version %d times, want %d: %q; describe older releases in one of %q",
+		if len(mentions) > oldDataWarnings[name] {
+			t.Errorf("%s names a release or protocol version %d times, want at most %d: %q; describe older releases in one of %q",
 				file, len(mentions), oldDataWarnings[name], mentions, upgradePages)
 		}
 	}

@@ -6,14 +6,13 @@ import (
 	"testing"
 	"time"
 
-	"cryptoserve/engine/record/command"
 	"cryptoserve/tools/dev/compat"
 )
 
 // buildPreviousRelease builds the daemon of the previous release.
 func buildPreviousRelease(t *testing.T) string {
 	t.Helper()
-	path, err := compat.Daemon(t.Context(), fmt.Sprint("v", command.LatestVersion()-1))
+	path, err := compat.Daemon(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

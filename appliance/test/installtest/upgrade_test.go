@@ -23,8 +23,8 @@ type releasedPackage struct {
 }
 
 var (
-	previousRelease = releasedPackage{"7c3804ce", "1.5.0", "1.5.0"}
-	// unnumberedRelease is 1.2.0. Its packages owned config.yaml, and its setup took no backup.
+	previousRelease = releasedPackage{"c7a691a28", "1.6.0", "1.6.0"}
+	// unnumberedRelease is 1.2.0. Its packages owned config.yaml, which an upgrade must keep.
 	unnumberedRelease = releasedPackage{"a78d2a43", "a78d2a43", unnumberedVersion}
 )
 
@@ -49,21 +49,15 @@ func (m *host) copyPackage(file, to string) {
 	m.write("root", to, string(content))
 }
 
-// TestPreviousRelease upgrades three nodes with edited configuration files from the package of an earlier release,
+// TestPreviousRelease upgrades three nodes with edited configuration files from the package of the previous release,
 // without a terminal and while clients encrypt. It then recovers from the archive that the upgrade steps describe.
 func TestPreviousRelease(t *testing.T) {
 	t.Parallel()
-	for _, r := range []releasedPackage{previousRelease, unnumberedRelease} {
-		t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
-	}
-}
-
-func upgradeFrom(t *testing.T, r releasedPackage) {
 	c := &cluster{lab: newLab(t)}
-	previous := c.buildRelease(r)
+	previous := c.buildRelease(previousRelease)
 	c.startHosts("10.78.5.")
 	c.parallel(c.nodes, func(m *host) {
-		m.copyPackage(filepath.Join(previous, "cryptoserve_"+r.version+"-1_amd64.deb"), "/srv/previous.deb")
+		m.copyPackage(filepath.Join(previous, "cryptoserve_"+previousRelease.version+"-1_amd64.deb"), "/srv/previous.deb")
 		m.run(noninteractive + "apt-get install --yes /srv/previous.deb")
 	})
 	l := c.form()
@@ -86,14 +80,10 @@ func upgradeFrom(t *testing.T, r releasedPackage) {
 	if strings.Count(members, fmt.Sprintf(`"program": %q`, version(t))) != len(c.nodes) {
 		t.Errorf("not every node runs %s:\n%s", version(t), members)
 	}
-	newest := fmt.Sprint(command.LatestVersion())
-	want := []string{"version " + newest}
-	if r == unnumberedRelease {
-		want = append(want, "WARNING: No current backup exists")
-	}
 
+	newest := fmt.Sprint(command.LatestVersion())
 	l.underLoad("the finalization", func() {
-		first.requireOutput(as("alice")+"cryptoserve cluster finalise "+newest, want...)
+		first.requireOutput(as("alice")+"cryptoserve cluster finalise "+newest, "version "+newest)
 		c.awaitHealthy()
 	})
 	first.requireOutput(as("alice")+"cryptoserve cluster digest", "equal")

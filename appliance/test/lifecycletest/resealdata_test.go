@@ -58,7 +58,7 @@ func (r *resealing) checkData(after string) {
 	}
 
 	r.operator("read the cluster settings after "+after, checkSetting(r.ctx))
-	compat.Report(r.t, "resealed keys of "+lastWithoutReseal, "results after "+after, len(r.kept))
+	compat.Report(r.t, "resealed keys of "+compat.Previous, "results after "+after, len(r.kept))
 }
 
 // startTraffic uses the data on every member until stop is called. No request is repeated, and none may fail.
@@ -88,7 +88,7 @@ func (r *resealing) startTraffic() (stop func()) {
 	return func() {
 		cancel()
 		clients.Wait()
-		compat.Report(r.t, "resealed keys of "+lastWithoutReseal, "results used during the reseal", int(uses.Load()))
+		compat.Report(r.t, "resealed keys of "+compat.Previous, "results used during the reseal", int(uses.Load()))
 	}
 }
 

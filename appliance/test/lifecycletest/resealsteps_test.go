@@ -23,10 +23,7 @@ import (
 	"cryptoserve/tools/dev/compat"
 )
 
-// lastWithoutReseal is 1.5.0.
-const lastWithoutReseal = "v7"
-
-// resealing is a cluster that began on a release, and what its clients have kept.
+// resealing is a cluster that began on the previous release, and what its clients have kept.
 type resealing struct {
 	*world
 	standbys []*node
@@ -66,7 +63,7 @@ func newResealing(t *testing.T, s scenario) *resealing {
 	})
 
 	var err error
-	r.program, err = compat.Daemon(r.ctx, lastWithoutReseal)
+	r.program, err = compat.Daemon(r.ctx)
 	r.must(err)
 
 	r.setUpFirstNode()

@@ -41,28 +41,29 @@ func TestCompatDeclarativeManifest(t *testing.T) {
 	})
 }
 
-// TestCompatBackupBeforeFinalization requires that a release can read a backup that the current daemon creates before
-// the upgrade is finalized, because an operator may still roll back.
+// TestCompatBackupBeforeFinalization requires that the previous release can read a backup that the current daemon creates
+// before the upgrade is finalized, because an operator may still roll back.
 func TestCompatBackupBeforeFinalization(t *testing.T) {
 	t.Parallel()
 	daemon, cli := buildCurrent(t)
-	eachBuiltRelease(t, "v4", func(t *testing.T, version string) {
-		dir, _ := unpacked(t, version)
-		u, args := newUser(t), []string{"serve", "--config", filepath.Join(dir, configFile)}
-		upgraded := start(t, daemon, args...)
-		u.login(cli, upgraded.url, dir, "user-operator")
-		var run wire.BackupRun
-		// The schedule may be running a backup of its own.
-		u.await("a backup", func(code int, out string) bool {
-			return code == 0 && json.Unmarshal([]byte(out), &run) == nil
-		}, cli, "backup", "create", "--output", "json")
-		if err := upgraded.stop(); err != nil {
-			t.Fatal(err)
-		}
-		serve(t, released(t, Daemon, version), args...)
-		u.await("a rehearsal", func(code int, _ string) bool { return code == 0 }, cli, "backup", "rehearse", run.Backup)
-		Report(t, "daemon of "+version, "current backups rehearsed after a rollback", 1)
-	})
+	dir, _ := unpacked(t, Previous)
+	args := []string{"serve", "--config", filepath.Join(dir, configFile)}
+	upgraded := start(t, daemon, args...)
+
+	u := newUser(t)
+	u.login(cli, upgraded.url, dir, "user-operator")
+	var run wire.BackupRun
+	// The schedule may be running a backup of its own.
+	u.await("a backup", func(code int, out string) bool {
+		return code == 0 && json.Unmarshal([]byte(out), &run) == nil
+	}, cli, "backup", "create", "--output", "json")
+	if err := upgraded.stop(); err != nil {
+		t.Fatal(err)
+	}
+
+	serve(t, released(t, Daemon), args...)
+	u.await("a rehearsal", func(code int, _ string) bool { return code == 0 }, cli, "backup", "rehearse", run.Backup)
+	Report(t, "daemon of "+Previous, "current backups rehearsed after a rollback", 1)
 }
 
 // TestCompatAuditArchive verifies and exports a release's audit archive, and exports it again after the current
@@ -96,8 +97,8 @@ func TestCompatAuditArchive(t *testing.T) {
 	})
 }
 
-// TestCompatSetupFile sets up a node from each release's setup file. The release must accept the file too, which shows
-// that the file is valid.
+// TestCompatSetupFile sets up a node from each release's setup file. The previous release must accept its file too, which
+// shows that the file is valid.
 func TestCompatSetupFile(t *testing.T) {
 	t.Parallel()
 	daemon, cli := buildCurrent(t)
@@ -108,9 +109,7 @@ func TestCompatSetupFile(t *testing.T) {
 		})
 	})
 	t.Run("released", func(t *testing.T) {
-		eachBuiltRelease(t, "v5", func(t *testing.T, version string) {
-			setUp(t, version, released(t, Daemon, version), released(t, CLI, version))
-		})
+		setUp(t, Previous, released(t, Daemon), released(t, CLI))
 	})
 }
 

@@ -16,27 +16,27 @@ import (
 // shares one set of entries in the Go build cache.
 const FIPSModule = "GOFIPS140=v1.0.0"
 
-// Source returns the directory with a release's source. Callers must not modify it.
-func Source(ctx context.Context, version string) (string, error) {
-	return cached(version, "source", func(commit, dir string) error { return extract(ctx, commit, dir) })
+// Source returns the directory with the previous release's source. Callers must not modify it.
+func Source(ctx context.Context) (string, error) {
+	return cached("source", func(commit, dir string) error { return extract(ctx, commit, dir) })
 }
 
-// Daemon returns the path of a release's cryptoserved binary.
-func Daemon(ctx context.Context, version string) (string, error) {
-	return program(ctx, version, "./appliance/cmd/cryptoserved")
+// Daemon returns the path of the previous release's cryptoserved binary.
+func Daemon(ctx context.Context) (string, error) {
+	return program(ctx, "./appliance/cmd/cryptoserved")
 }
 
-// CLI returns the path of a release's cryptoserve binary.
-func CLI(ctx context.Context, version string) (string, error) {
-	return program(ctx, version, "./tools/cryptoserve")
+// CLI returns the path of the previous release's cryptoserve binary.
+func CLI(ctx context.Context) (string, error) {
+	return program(ctx, "./tools/cryptoserve")
 }
 
-func program(ctx context.Context, version, pkg string) (string, error) {
-	source, err := Source(ctx, version)
+func program(ctx context.Context, pkg string) (string, error) {
+	source, err := Source(ctx)
 	if err != nil {
 		return "", err
 	}
-	return cached(version, filepath.Base(pkg), func(_, path string) error { return build(ctx, source, pkg, path) })
+	return cached(filepath.Base(pkg), func(_, path string) error { return build(ctx, source, pkg, path) })
 }
 
 // build compiles a main package of the source tree in dir, using the same flags as a release build.
@@ -50,11 +50,11 @@ func build(ctx context.Context, dir, pkg, path string) error {
 	return nil
 }
 
-// cached returns the path of a file or directory of a release in the user's cache directory, and calls create if it is
-// missing. The path names the commit and the Go version. A lock makes concurrent tests wait for one build, and
+// cached returns the path of a file or directory of the previous release in the user's cache directory, and calls create
+// if it is missing. The path names the commit and the Go version. A lock makes concurrent tests wait for one build, and
 // the final rename keeps an interrupted build from being used.
-func cached(version, name string, create func(commit, path string) error) (path string, err error) {
-	raw, err := File(version, "commit")
+func cached(name string, create func(commit, path string) error) (path string, err error) {
+	raw, err := File(Previous, "commit")
 	if err != nil {
 		return "", err
 	}

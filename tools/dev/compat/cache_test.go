@@ -11,7 +11,7 @@ import (
 func TestCacheKeepsOnlyFinishedEntries(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	interrupted := errors.New("interrupted")
-	_, err := cached("v2", "entry", func(_, path string) error { return errors.Join(os.Mkdir(path, 0o700), interrupted) })
+	_, err := cached("entry", func(_, path string) error { return errors.Join(os.Mkdir(path, 0o700), interrupted) })
 	if !errors.Is(err, interrupted) {
 		t.Fatalf("got %v, want %v", err, interrupted)
 	}
@@ -19,7 +19,7 @@ func TestCacheKeepsOnlyFinishedEntries(t *testing.T) {
 	var callers sync.WaitGroup
 	for range 4 {
 		callers.Go(func() {
-			path, err := cached("v2", "entry", func(_, path string) error {
+			path, err := cached("entry", func(_, path string) error {
 				created.Add(1)
 				return os.WriteFile(path, []byte("whole"), 0o600)
 			})

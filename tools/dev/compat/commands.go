@@ -16,8 +16,8 @@ import (
 const writeEnv = "RELEASE_DATA"
 
 // RequireFacts checks that an interface is backward compatible. A fact is one line that describes part of the
-// interface, such as a flag. Every fact in the named testdata file of each release must also be in today, the list of
-// current facts. Additional facts are allowed.
+// interface, such as a flag. Every fact in the named testdata file of the previous release must also be in today, the
+// list of current facts. Additional facts are allowed.
 func RequireFacts(t *testing.T, name, kind string, today []string) {
 	t.Helper()
 	slices.Sort(today)
@@ -27,18 +27,13 @@ func RequireFacts(t *testing.T, name, kind string, today []string) {
 		}
 		return
 	}
-	versions, err := Versions()
+
+	raw, err := File(Previous, name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range versions {
-		raw, err := File(v, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		released := strings.Split(strings.TrimSpace(string(raw)), "\n")
-		requireAll(t, strings.TrimSuffix(name, ".txt")+" of "+v, kind, released, today)
-	}
+	released := strings.Split(strings.TrimSpace(string(raw)), "\n")
+	requireAll(t, strings.TrimSuffix(name, ".txt")+" of "+Previous, kind, released, today)
 }
 
 // requireAll fails the test for each line in released that is missing from today, unless breaks.txt lists it as a

@@ -3,6 +3,7 @@ package compat
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,16 +46,21 @@ func TestCompatNamesWhatIsGone(t *testing.T) {
 	}
 }
 
-func TestOnlyAQuickRunOmitsReleases(t *testing.T) {
-	all, err := Versions()
+func TestVersionsListsEveryRelease(t *testing.T) {
+	entries, err := files.ReadDir("testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for quick, want := range map[string][]string{"": all, "1": all[len(all)-1:]} {
-		t.Setenv("TEST_QUICK", quick)
-		if got, err := VersionsToBuild(); err != nil || !slices.Equal(got, want) {
-			t.Errorf("TEST_QUICK=%q: got %v, %v, want %v", quick, got, err, want)
-		}
+
+	var stored []string
+	for _, e := range entries {
+		stored = append(stored, e.Name())
+	}
+	if !slices.Equal(stored, Versions()) {
+		t.Errorf("testdata has %v, but Versions returns %v", stored, Versions())
+	}
+	if want := fmt.Sprint("v", PreviousProtocol); Previous != want {
+		t.Errorf("Previous is %s, want %s", Previous, want)
 	}
 }
 

@@ -1,9 +1,9 @@
-// Package compat checks that the current source is compatible with the interfaces and stored data of each release.
+// Package compat checks that the current source is compatible with the programs and interfaces of the previous release,
+// and opens the stored data of every release.
 //
 // testdata has one directory per released cluster protocol version (command.LatestVersion at that release): v2
 // for 1.0.0, v3 for 1.1.0, v4 for 1.2.0, v5 for 1.3.0, v6 for 1.4.0, v7 for 1.5.0 and v8 for 1.6.0. Each contains:
 //
-//   - commit: the release's commit, from which tests build its daemon, CLI, SDKs and PKCS#11 module.
 //   - node.tar.gz: a node's data directory with its SoftHSM2 store and a backup, and a manifest of recorded requests
 //     and responses. From v3 on, the archive holds the state after a crash rather than a clean stop. It then also
 //     includes rotated and per-tenant master keys, key custodians' shares, a signed audit log and an export of that
@@ -17,10 +17,14 @@
 //     a site restore, an in-place restore, and a master key rotation without its standby. From v6 on, it also has
 //     recorded approvers, requests that await them, and a backup with unseen writes. From v7 on, it began with a disk
 //     rollback, and two approvers have vouched for a successor. From v8 on, it has resealed data keys.
-//   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
 //   - config.yaml: a configuration file that sets every configuration key.
 //   - settings.yaml and setup.yaml, from v5 on: the keys that exist only as cluster settings, and a file for
 //     'cryptoserve init'.
+//
+// The directory of the previous release, which the constant Previous names, also contains:
+//
+//   - commit: the release's commit, from which tests build its daemon, CLI, SDKs and PKCS#11 module.
+//   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
 //
 // Each request in the manifest reads a stored object, uses a key or presents a credential, through the REST API, the
 // Vault-compatible API or KMIP. Values that differ between two runs of the release itself, such as times and random
@@ -29,23 +33,22 @@
 // expire. The data has no resident keys, which a node creates only on an HSM that cannot wrap keys.
 //
 // The clients directory holds applications written against the released SDKs. The tests run them with both the released
-// and the current SDKs, using credential files written by either version. From v6 on, the released PKCS#11 module and
-// its helper process sign through the current daemon.
+// and the current SDKs, using credential files written by either version. The released PKCS#11 module and its
+// helper process sign through the current daemon.
 //
 // Tests that build or start released binaries need the build tag compat, which `make verify-compat` sets. The exception
-// is the upgrade-rollback drill, which runs with the other drills. Each release's source and binaries are created once
+// is the upgrade-rollback drill, which runs with the other drills. The release's source and binaries are created once
 // and kept in cryptoserve-compat in the user's cache directory, which is safe to delete between runs.
 //
-// A quick run (TEST_QUICK=1) compiles only the newest release. For the others, it omits the rolling upgrade, the rollback,
-// the released clients and the comparison of the OpenAPI file and the Go SDK. It checks the stored data of all releases.
-// It also omits the reseal tests in appliance/test/lifecycletest.
+// A quick run (TEST_QUICK=1) omits the reseal tests in appliance/test/lifecycletest.
 //
 // breaks.txt lists the deliberate incompatibilities with their reasons; `make verify-compat` prints it.
 //
 // # Adding a release
 //
-//  1. Extend populate_*.go with the release's new records and credentials, and run tools/dev/release-data.sh. Existing
-//     testdata directories never change.
+//  1. Extend populate_*.go with the release's new records and credentials, and run tools/dev/release-data.sh. Recorded
+//     data never changes. Update Previous, PreviousProtocol and Versions. Delete the former release's commit and its two
+//     lists of commands, and the entries of breaks.txt that concern its programs.
 //  2. Add the new keys to the YAML files. Tests in package appliance report a missing configuration key, an empty
 //     table, and a new field that no record sets.
 //  3. In cluster/state/frozen_test.go, raise releasedVersion. Run TestReleasedSchemaIsFrozen with -write-schema and the
@@ -58,5 +61,5 @@
 //     -coverpkg=./cluster/state and -coverprofile. If it misses a rejection in a rule that is likely to change, add a
 //     test with a ruleFixture to cluster/state/recoverytest, and record again.
 //  5. Open the next protocol version: raise latestVersion in engine/record/command/kinds.go, and add its Since method to
-//     entity.Cluster.
+//     entity.Cluster. Raise MinimumVersion in the same file to the release's version.
 package compat

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"cryptoserve/softhsm"
-	"cryptoserve/tools/dev/testenv"
 )
 
 //go:embed testdata breaks.txt
@@ -79,27 +78,16 @@ func Nodes(version string) []string {
 	return []string{MainNode, RecoveredNode}
 }
 
-// Versions returns the names of the released versions, such as v2, from oldest to newest.
-func Versions() ([]string, error) {
-	list, err := fs.ReadDir(files, "testdata")
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, e := range list {
-		names = append(names, e.Name())
-	}
-	return names, nil
-}
+// Previous is the cluster protocol version of the previous release, and its directory in testdata. Tests build the programs
+// of no other release.
+const (
+	Previous         = "v8"
+	PreviousProtocol = 8
+)
 
-// VersionsToBuild is like Versions, for checks that compile a release. That takes minutes, so a quick run has only the
-// newest.
-func VersionsToBuild() ([]string, error) {
-	versions, err := Versions()
-	if err != nil || !testenv.Quick() {
-		return versions, err
-	}
-	return versions[len(versions)-1:], nil
+// Versions returns the testdata directories of all releases, from oldest to newest.
+func Versions() []string {
+	return []string{"v2", "v3", "v4", "v5", "v6", "v7", Previous}
 }
 
 // File returns the contents of a file in the testdata directory of a released version.

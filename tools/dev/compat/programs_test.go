@@ -111,30 +111,17 @@ func (u user) login(cli, url, dir, name string) {
 
 // eachRelease runs a subtest for each released version from the given one on.
 func eachRelease(t *testing.T, from string, test func(t *testing.T, version string)) {
-	eachOf(t, Versions, from, test)
-}
-
-// eachBuiltRelease is like eachRelease, for a test that compiles the release; see VersionsToBuild.
-func eachBuiltRelease(t *testing.T, from string, test func(t *testing.T, version string)) {
-	eachOf(t, VersionsToBuild, from, test)
-}
-
-func eachOf(t *testing.T, list func() ([]string, error), from string, test func(t *testing.T, version string)) {
-	versions, err := list()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, v := range versions {
+	for _, v := range Versions() {
 		if v >= from {
 			t.Run(v, func(t *testing.T) { test(t, v) })
 		}
 	}
 }
 
-// released returns the path of a part of a release: its Source, Daemon or CLI.
-func released(t *testing.T, part func(context.Context, string) (string, error), version string) string {
+// released returns the path of a part of the previous release: its Source, Daemon or CLI.
+func released(t *testing.T, part func(context.Context) (string, error)) string {
 	t.Helper()
-	path, err := part(t.Context(), version)
+	path, err := part(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,106 +14,66 @@ import (
 	"cryptoserve/tools/dev/compat"
 )
 
+const document = "api/openapi.yaml"
+
 // sdk lists the packages that applications import.
 var sdk = []string{"api/client", "api/credentials", "api/evidence", "api/sdk", "api/sdk/sqlcolumn", "api/wire"}
 
-// comparer compares the current interfaces with released ones.
+// comparer compares the current interfaces with those of the previous release.
 type comparer struct {
+	released         string // the release's source
 	dir              string // for temporary files
 	oasdiff, apidiff string // paths of the tools
 }
 
-// compareAPIs returns what it compared with each release, and the differences that breaks.txt does not list.
+// compareAPIs returns what it compared with the previous release, and the differences that breaks.txt does not list.
 func compareAPIs(ctx context.Context) (lines []compat.Line, differences []string, err error) {
-	versions, err := compat.VersionsToBuild()
-	if err != nil {
+	var c comparer
+	if c.released, err = compat.Source(ctx); err != nil {
 		return nil, nil, err
 	}
-	var c comparer
+	if c.oasdiff, err = tool(ctx, "oasdiff"); err != nil {
+		return nil, nil, err
+	}
+	if c.apidiff, err = tool(ctx, "apidiff"); err != nil {
+		return nil, nil, err
+	}
 	if c.dir, err = os.MkdirTemp("", "compat"); err != nil {
 		return nil, nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(c.dir)) }()
-	if err := c.prepare(ctx); err != nil {
+
+	differences, operations, err := c.contract(ctx)
+	if err != nil {
 		return nil, nil, err
 	}
-	for _, v := range versions {
-		compared, found, err := c.api(ctx, v)
+	lines = append(lines, compat.Line{What: document + " of " + compat.Previous, Kind: "operations", Count: operations})
+
+	for _, path := range sdk {
+		changes, names, err := c.exported(ctx, path)
 		if err != nil {
 			return nil, nil, err
 		}
-		lines, differences = append(lines, compared...), append(differences, found...)
+		differences = append(differences, changes...)
+		lines = append(lines, compat.Line{What: path + " of " + compat.Previous, Kind: "exported names", Count: names})
 	}
+
 	differences, err = compat.Undeclared(differences)
 	return lines, differences, err
 }
 
-// prepare builds the tools, and describes the current Go packages once for all releases.
-func (c *comparer) prepare(ctx context.Context) (err error) {
-	if c.oasdiff, err = tool(ctx, "oasdiff"); err != nil {
-		return err
-	}
-	if c.apidiff, err = tool(ctx, "apidiff"); err != nil {
-		return err
-	}
-	for _, path := range sdk {
-		if _, err := command(ctx, ".", c.apidiff, "-w", c.current(path), "cryptoserve/"+path); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// current returns the file that describes a current Go package.
-func (c *comparer) current(path string) string {
-	return filepath.Join(c.dir, strings.ReplaceAll(path, "/", "-"))
-}
-
-// api compares the OpenAPI file and the SDK with those of a released version.
-func (c *comparer) api(ctx context.Context, version string) (lines []compat.Line, differences []string, err error) {
-	dir, err := compat.Source(ctx, version)
+// contract returns the changes to the OpenAPI document that would break existing clients, and the number of operations in
+// the release.
+func (c *comparer) contract(ctx context.Context) (differences []string, operations int, err error) {
+	before := filepath.Join(c.released, document)
+	released, err := os.ReadFile(before) // #nosec G304 -- a path in the released source
 	if err != nil {
-		return nil, nil, err
+		return nil, 0, err
 	}
-	document := filepath.Join(c.dir, "openapi.yaml")
-	released, err := os.ReadFile(filepath.Join(dir, "api", "openapi.yaml")) // #nosec G304 -- a path in the released source
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := os.WriteFile(document, withBinarySchemas(released), 0o600); err != nil { // #nosec G703 -- a temporary file
-		return nil, nil, err
-	}
-	found, err := c.contract(ctx, document, "api/openapi.yaml")
-	if err != nil {
-		return nil, nil, err
-	}
-	lines = append(lines, compat.Line{What: "api/openapi.yaml of " + version, Kind: "operations", Count: bytes.Count(released, []byte("operationId:"))})
-	for _, path := range sdk {
-		if _, err := os.Stat(filepath.Join(dir, path)); errors.Is(err, fs.ErrNotExist) {
-			continue // added by a later release
-		}
-		changes, names, err := c.exported(ctx, dir, path)
-		if err != nil {
-			return nil, nil, err
-		}
-		found = append(found, changes...)
-		lines = append(lines, compat.Line{What: path + " of " + version, Kind: "exported names", Count: names})
-	}
-	return lines, found, nil
-}
 
-// withBinarySchemas gives each octet stream that has no schema the binary string schema. Both accept any bytes, but
-// oasdiff reports an added schema as a breaking change.
-func withBinarySchemas(document []byte) []byte {
-	return bytes.ReplaceAll(document, []byte("application/octet-stream: {}"),
-		[]byte("application/octet-stream: { schema: { type: string, format: binary } }"))
-}
-
-// contract returns the changes between two OpenAPI documents that would break existing clients.
-func (c *comparer) contract(ctx context.Context, before, today string) (differences []string, err error) {
-	out, err := command(ctx, ".", c.oasdiff, "breaking", "--format", "json", before, today)
+	out, err := command(ctx, ".", c.oasdiff, "breaking", "--format", "json", before, document)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	var list []struct {
 		ID, Text, Operation, Path string
@@ -122,7 +81,7 @@ func (c *comparer) contract(ctx context.Context, before, today string) (differen
 	}
 	if len(bytes.TrimSpace(out)) > 0 {
 		if err := json.Unmarshal(out, &list); err != nil {
-			return nil, fmt.Errorf("oasdiff: %w: %.300s", err, out)
+			return nil, 0, fmt.Errorf("oasdiff: %w: %.300s", err, out)
 		}
 	}
 	for _, d := range list {
@@ -132,22 +91,22 @@ func (c *comparer) contract(ctx context.Context, before, today string) (differen
 		if d.Level < 3 || d.ID == "response-property-enum-value-added" || d.ID == "response-property-became-not-enum" {
 			continue
 		}
-		if declaresReleasedLimit(d.Text) {
-			continue
-		}
-		differences = append(differences, strings.TrimSpace(fmt.Sprintf("api/openapi.yaml: %s %s: %s", d.Operation, d.Path, d.Text)))
+		differences = append(differences, strings.TrimSpace(fmt.Sprintf("%s: %s %s: %s", document, d.Operation, d.Path, d.Text)))
 	}
-	return differences, nil
+	return differences, bytes.Count(released, []byte("operationId:")), nil
 }
 
-// exported returns the incompatible changes to a Go package's API since a release, and the number of exported names in
-// that release.
-func (c *comparer) exported(ctx context.Context, released, path string) (differences []string, names int, err error) {
-	file := filepath.Join(c.dir, "released")
-	if _, err := command(ctx, released, c.apidiff, "-w", file, "cryptoserve/"+path); err != nil {
+// exported returns the incompatible changes to a Go package's API, and the number of exported names in the release.
+func (c *comparer) exported(ctx context.Context, path string) (differences []string, names int, err error) {
+	before, today := filepath.Join(c.dir, "released"), filepath.Join(c.dir, "current")
+	if _, err := command(ctx, c.released, c.apidiff, "-w", before, "cryptoserve/"+path); err != nil {
 		return nil, 0, err
 	}
-	out, err := command(ctx, ".", c.apidiff, "-incompatible", file, c.current(path))
+	if _, err := command(ctx, ".", c.apidiff, "-w", today, "cryptoserve/"+path); err != nil {
+		return nil, 0, err
+	}
+
+	out, err := command(ctx, ".", c.apidiff, "-incompatible", before, today)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -156,7 +115,7 @@ func (c *comparer) exported(ctx context.Context, released, path string) (differe
 			differences = append(differences, path+": "+change)
 		}
 	}
-	doc, err := command(ctx, released, "go", "doc", "-short", "./"+path)
+	doc, err := command(ctx, c.released, "go", "doc", "-short", "./"+path)
 	return differences, bytes.Count(doc, []byte("\n")), err
 }
 

@@ -1,5 +1,5 @@
-// Command compat checks the current source against each release and prints what it compared. `make verify-compat` runs
-// it.
+// Command compat checks the current source against the previous release's interfaces and every release's stored data, and
+// prints what it compared. `make verify-compat` runs it.
 package main
 
 import (
