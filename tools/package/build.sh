@@ -10,7 +10,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 version=$1 out=$2 scope=${3:-}
-GO=${GO:-go}
+export GO=${GO:-go}
+tools/package/toolchain.sh
 
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC GOFLAGS="${GOFLAGS:-} -trimpath -buildvcs=false"
@@ -54,7 +55,7 @@ repository=$work/repository
 mkdir "$repository" "$work/tools"
 
 echo "package: cryptoserve $version"
-export GO GOFIPS140=${FIPS140:-v1.0.0} VERSION=$version WORK=$work PATH=$work/tools:$PATH
+export GOFIPS140=${FIPS140:-v1.0.0} VERSION=$version WORK=$work PATH=$work/tools:$PATH
 # go run caches the linked program, unlike go build, and honors -trimpath, unlike go tool.
 for tool in goreleaser/nfpm/v2/cmd/nfpm CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod; do
 	"$GO" run -modfile=tools/package/go.mod -exec "cp -t '$work/tools'" "github.com/$tool"
