@@ -91,6 +91,7 @@ var owners = map[string][]string{
 	"github.com/go-jose/go-jose/v4":                  {"engine/format/jwks", "api/manifest"},
 	"github.com/coreos/go-oidc/v3/oidc":              {"api/server/signin"},
 	"github.com/go-ldap/ldap/v3":                     {"api/server/signin/ldap"},
+	"golang.org/x/net/http2":                         {"engine/sys/httpserver"},
 	"golang.org/x/oauth2":                            {"api/server/signin"},
 	"github.com/go-webauthn/webauthn/protocol":       {"api/server/passkey"},
 	"cel.dev/cel-go/cel":                             {"engine/access/rules"},

@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/sys/httpserver"
 )
 
 const (
@@ -79,9 +80,9 @@ func (n *node) serveSocket(dir string, mux http.Handler) (stop func()) {
 		return func() {}
 	}
 	n.socket.Store(&path)
-	server := &http.Server{
+	server := httpserver.Configure(&http.Server{
 		Handler: mux, ReadTimeout: socketTimeout, IdleTimeout: socketTimeout, ErrorLog: server.ServerLog(n.log),
-	}
+	}, httpserver.HTTP1Only)
 	go func() {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			n.log.Warn("local socket failed; 'cryptoserve upgrade' is unavailable on this host", "error", err)

@@ -17,6 +17,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/httpserver"
 )
 
 // metricsConnections limits connections to the metrics port. At the limit, the longest-idle connection is evicted.
@@ -56,13 +57,14 @@ func (n *node) serveMetrics(listeners []net.Listener) (stop func()) {
 		_ = n.awaitSettings(r.Context()) // a node that cannot get them must still be monitored
 		(*n.scrapes.Load()).ServeHTTP(w, r)
 	}
-	s := &http.Server{
-		Handler:   http.HandlerFunc(scrape),
-		TLSConfig: server.TLSConfig(false, false, n.pki.Server().GetCertificate),
-		ErrorLog:  server.ServerLog(log), ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second,
-		IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
-	}
-	s.TLSConfig.GetConfigForClient = settings
+
+	base := server.TLSConfig(false, false, n.pki.Server().GetCertificate)
+	base.GetConfigForClient = settings
+	s := httpserver.Configure(&http.Server{
+		Handler: http.HandlerFunc(scrape), TLSConfig: base, ErrorLog: server.ServerLog(log),
+		ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
+	}, httpserver.HTTP1AndHTTP2)
+
 	log.Info("serving metrics", "address", listeners[0].Addr().String())
 	var ended sync.WaitGroup
 	for _, l := range listeners {

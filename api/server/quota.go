@@ -203,7 +203,7 @@ func (x *exchange) checkHeaderSize() error {
 // is not mistaken for a stalled one.
 const writeChunkBytes = 64 << 10
 
-// http2ConnBufferBytes is the amount of unread request body data that net/http buffers per HTTP/2 connection.
+// http2ConnBufferBytes is the amount of unread request body data that the server buffers per HTTP/2 connection.
 const http2ConnBufferBytes = 1 << 20
 
 // writeBody writes the response body, which counts against the caller's memory quota until it has been sent.

@@ -30,6 +30,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/users"
+	"cryptoserve/engine/sys/httpserver"
 	"cryptoserve/engine/usecase"
 )
 
@@ -189,10 +190,10 @@ type Config struct {
 const spoolMinFreeBytes = 2 << 30
 
 // streamWindow is the HTTP/2 flow control window for each request, in bytes. With a small window, a client that sends
-// its whole body before reading would deadlock, because net/http queues window updates behind response data. Memory use
-// is still bounded by the 1 MiB window of the connection.
+// its whole body before reading would deadlock, because the server queues window updates behind response data. Memory
+// use is still bounded by the 1 MiB window of the connection.
 //
-// The value exceeds the maximum that net/http documents; TestWriteAllThenRead checks that net/http accepts it.
+// The value exceeds the maximum that net/http documents; TestWriteAllThenRead checks that the server accepts it.
 const streamWindow = math.MaxInt32
 
 // Server is the API's HTTPS server. It is safe for concurrent use.
@@ -299,7 +300,7 @@ func New(c Config) (*Server, error) {
 			return nil, fmt.Errorf("api: %w", err)
 		}
 	}
-	s.http = &http.Server{
+	s.http = httpserver.Configure(&http.Server{
 		Handler:           http.HandlerFunc(s.serveHTTP),
 		TLSConfig:         s.replaceableTLS(),
 		ReadHeaderTimeout: c.Limits.ReadHeaderTimeout,
@@ -320,7 +321,7 @@ func New(c Config) (*Server, error) {
 		},
 		// Reject and audit "OPTIONS *" like any other unknown request.
 		DisableGeneralOptionsHandler: true,
-	}
+	}, httpserver.HTTP1AndHTTP2)
 	return s, nil
 }
 

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"cryptoserve/api/server"
+	"cryptoserve/tools/dev/http2test"
 )
 
 const validEncryptBody = `{"plaintext":"aGVsbG8=","context":"user-pii"}`
@@ -76,6 +78,21 @@ func TestShutdownFinishesWhatRuns(t *testing.T) {
 		if err := f.server.Shutdown(t.Context()); !errors.Is(err, http.ErrServerClosed) {
 			t.Errorf("a second Shutdown: %v", err)
 		}
+	}
+}
+
+func TestShutdownSendsGoAway(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *server.Config) { c.Limits.ShutdownGrace = time.Millisecond })
+	conn := http2test.Dial(t, f.address, &tls.Config{RootCAs: f.roots})
+
+	done := make(chan error, 1)
+	go func() { done <- f.server.Shutdown(t.Context()) }()
+	conn.AwaitGoAway()
+
+	conn.Close()
+	if err := <-done; err != nil {
+		t.Errorf("Shutdown: %v", err)
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"cryptoserve/engine/sys/httpserver"
 )
 
 // Limits for the unauthenticated join endpoint.
@@ -40,12 +42,12 @@ type joinServer struct {
 func newJoinServer(h http.Handler, addr net.Addr, log *slog.Logger) *joinServer {
 	return &joinServer{
 		addr: addr, conns: make(chan net.Conn), done: make(chan struct{}), open: map[string]int{},
-		server: &http.Server{
+		server: httpserver.Configure(&http.Server{
 			Handler:           http.MaxBytesHandler(h, maxJoinBytes),
 			ReadHeaderTimeout: joinReadTimeout, ReadTimeout: joinReadTimeout, WriteTimeout: joinWriteTimeout, IdleTimeout: joinIdleTimeout,
 			MaxHeaderBytes: 16 << 10,
 			ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-		},
+		}, httpserver.HTTP1Only),
 	}
 }
 

@@ -29,6 +29,7 @@ import (
 	"cryptoserve/engine/audit/witness"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/sys/certfile"
+	"cryptoserve/engine/sys/httpserver"
 )
 
 // auditWatch configures a standalone witness, a server that checks that the audit logs are append-only and cosigns
@@ -156,7 +157,7 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 		return errors.Join(err, listener.Close())
 	}
 	faults := rate.Sometimes{Interval: time.Minute} // rate-limit errors, since a full disk fails every request
-	server := &http.Server{
+	server := httpserver.Configure(&http.Server{
 		Handler: watcher.Handler(func(err error) {
 			faults.Do(func() {
 				printing.Lock()
@@ -166,7 +167,7 @@ func (a *app) watchAudit(ctx context.Context, w *auditWatch, keys map[string][]n
 		}),
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute,
 		ErrorLog: log.New(io.Discard, "", 0), // ignore errors caused by clients
-	}
+	}, httpserver.HTTP1Only)
 	return serveUntil(ctx, server, listener)
 }
 

@@ -22,6 +22,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/sys/httpserver"
 )
 
 // Setup provisions a node. Package appliance implements it.
@@ -144,10 +145,10 @@ func New(config Config) (*Server, error) {
 	if config.Vault {
 		handler = withVault(handler, config.State)
 	}
-	s.http = &http.Server{
+	s.http = httpserver.Configure(&http.Server{
 		Handler: handler, TLSConfig: config.TLS, ErrorLog: conn.ServerLog(config.Log),
 		ReadHeaderTimeout: idleTimeout, ReadTimeout: idleTimeout, IdleTimeout: idleTimeout, WriteTimeout: setupTimeout,
-		MaxHeaderBytes: conn.DefaultHeaderBytes, Protocols: new(http.Protocols),
+		MaxHeaderBytes: conn.DefaultHeaderBytes,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, localAddressKey{}, conn.From(c).Conn.LocalAddr())
 		},
@@ -159,8 +160,7 @@ func New(config Config) (*Server, error) {
 				conn.From(c).Hold.Idle()
 			}
 		},
-	}
-	s.http.Protocols.SetHTTP1(true) // HTTP/1 only, so the connection limit also limits requests
+	}, httpserver.HTTP1Only) // so that the connection limit also limits requests
 	return s, nil
 }
 
