@@ -35,7 +35,7 @@ FASTBUILD := tools/dev/fastbuild.sh
 
 help: ## List the targets
 	@for family in '' test verify bench; do \
-		awk -F ':.*## ' -v family="$$family" '/^[a-z0-9-]+:.*## / && $$2 != "Alias" && \
+		awk -F ':.*## ' -v family="$$family" '/^[a-z0-9-]+:.*## / && \
 			(family ? index($$1, family) == 1 : $$1 !~ /^(test|verify|bench)/) { printf "  make %-23s %s\n", $$1, $$2 }' Makefile; \
 		echo; \
 	done
@@ -410,32 +410,3 @@ test-fuzz: deps ## Run every fuzz target for FUZZTIME (10s)
 
 clean: ## Remove build output; keeps .dev and .signing
 	rm -rf bin dist .cache bench.txt
-
-# Released names of the targets.
-abuse: bench-abuse ## Alias
-bigfile: test-bigfile ## Alias
-chaos: test-chaos ## Alias
-clients: test-clients ## Alias
-clients-installed: test-clients-installed ## Alias
-clients-kmip: test-clients-kmip ## Alias
-clients-kms: test-clients-kms ## Alias
-clients-short: test-clients-short ## Alias
-clients-vault: test-clients-vault ## Alias
-compat: verify-compat ## Alias
-drills: test-drills ## Alias
-e2e: test-browser ## Alias
-e2e-install: test-package ## Alias
-enterprise: test-enterprise ## Alias
-fuzz: test-fuzz ## Alias
-lifecycle: test-lifecycle ## Alias
-lint: verify-lint ## Alias
-longlog: test-longlog ## Alias
-openapi: verify-openapi ## Alias
-python: test-python ## Alias
-race: test-race-all ## Alias
-recovery: test-recovery ## Alias
-samba: test-samba ## Alias
-sinks: test-sinks ## Alias
-vectors: test-vectors ## Alias
-witnesses: test-witnesses ## Alias
-workload: test-workload ## Alias
