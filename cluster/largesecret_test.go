@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -9,7 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cryptoserve/cluster/state/statetest"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/dev/testenv"
@@ -28,11 +26,7 @@ func TestLargestSecretReachesAStandby(t *testing.T) {
 		g, standby := newStandbyCluster(t, 2)
 		leader := g.leader()
 		voter := g.other(leader, standby)
-		mustPropose(t, voter, statetest.NewSecretStore("ten-a", "store-1"), command.FinalizeVersion{Version: 5})
-		if _, err := voter.Propose(testContext(t), largestSecret(1)); !errors.Is(err, fault.TooLarge) {
-			t.Fatalf("at protocol version 5: got %v, want TooLarge", err)
-		}
-		mustPropose(t, voter, command.FinalizeVersion{Version: 6})
+		mustPropose(t, voter, statetest.NewSecretStore("ten-a", "store-1"), command.FinalizeVersion{Version: 6})
 		for _, numbers := range [][]uint32{{1, 2}, {3}} {
 			g.net.Isolate(standby.cfg.NodeID)
 			for _, number := range numbers {

@@ -73,7 +73,7 @@ func (n *Node) requestRenewal(ctx context.Context, leader string) error {
 }
 
 // releaseLease gives up this node's lease permanently and tells the other members, so that their revocations do not
-// wait for it. A member that misses the announcement, or that runs an older release, waits until the lease has expired.
+// wait for it. A member that misses the announcement waits until the lease has expired.
 func (n *Node) releaseLease() {
 	n.releasing.Store(true)
 	n.awaitLastRenewal()

@@ -33,14 +33,13 @@ func (n *Node) nodeStatus() entity.NodeStatus {
 		ID: n.cfg.NodeID, Reachable: true, Reason: s.Reason, Leader: s.Leader, Voter: s.Voter, Healthy: s.Reason == "",
 		Applied: s.Applied, LastIndex: s.LastIndex, Term: s.Term, Lease: lease, Program: n.cfg.Program,
 		CommandVersion: command.LatestVersion(), LogWrite: s.LogWrite.Microseconds(), Standby: s.Standby,
-		UnusableKeys: unusable,
-		Replicating:  s.Standby && s.Healthy && n.View().Cluster().Since5(), // earlier versions reject unknown fields
+		UnusableKeys: unusable, Replicating: s.Standby && s.Healthy,
 	}
 }
 
 // Nodes returns the live status of each active member, in order of ID. The leader collects the statuses, so that all
-// nodes report the same result. If there is no leader, or the leader's version lacks this RPC, this node collects them
-// instead. A member that does not respond within a second is reported as unreachable.
+// nodes report the same result. If there is no leader, or it does not respond, this node collects them instead. A member
+// that does not respond within a second is reported as unreachable.
 func (n *Node) Nodes(ctx context.Context) []entity.NodeStatus {
 	if leader := n.leader(); leader != "" && leader != n.cfg.NodeID {
 		ctx, cancel := context.WithTimeout(ctx, rpcTimeout+rpcTimeout/2)

@@ -15,26 +15,34 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// maxCommandBytes is the maximum size of an encoded command before protocol version 6.
-const maxCommandBytes = 256 << 10
+// Limits on the size of an encoded command.
+const (
+	baseCommandBytes = 256 << 10
+	// maxCommandBytes has room for one secret value, and keeps a new record below the 1 MiB that snapshots and backups
+	// allow.
+	maxCommandBytes = baseCommandBytes + entity.MaxSecretBytes
+	// maxRestoreBytes is larger, because a restore only copies records.
+	maxRestoreBytes = baseCommandBytes + state.ExtraStepBytes
+)
 
-// checkCommandSize rejects an encoded command that is too large. Protocol version 6 adds room for one secret value,
-// which keeps a new record below the 1 MiB that snapshots and backups allow. A restore only copies records, and gets
-// more.
-func (n *Node) checkCommandSize(c command.Command, size int) error {
+// checkCommandSize rejects an encoded command that is too large.
+func checkCommandSize(c command.Command, size int) error {
 	limit := maxCommandBytes
-	if size > limit && n.View().Cluster().Since6() {
-		limit += entity.MaxSecretBytes
-		inside, _ := state.Innermost(c)
-		if _, restores := inside.(command.RestoreRecords); restores {
-			limit = maxCommandBytes + state.ExtraStepBytes
-		}
+	if size > limit && isRestore(c) {
+		limit = maxRestoreBytes
 	}
+
 	if size <= limit {
 		return nil
 	}
 	return fault.New(fault.TooLarge, opPropose,
 		fmt.Sprintf("the write is %d bytes, which exceeds the limit of %d; split it into smaller requests", size, limit))
+}
+
+func isRestore(c command.Command) bool {
+	inside, _ := state.Innermost(c)
+	_, restores := inside.(command.RestoreRecords)
+	return restores
 }
 
 const opPropose = "cluster.Propose"
@@ -57,7 +65,7 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Outcome,
 	if err != nil {
 		return command.Outcome{}, fault.Wrap(fault.Malformed, opPropose, "", err)
 	}
-	if err := n.checkCommandSize(c, len(encoded)); err != nil {
+	if err := checkCommandSize(c, len(encoded)); err != nil {
 		return command.Outcome{}, err
 	}
 	if err := n.checkCommandVersion(c); err != nil {

@@ -31,8 +31,7 @@ type Blockage struct {
 	RolledBack bool `cbor:"1,keyasint,omitempty"`
 }
 
-// guardResponse is the state of a voter's startup rollback check. These fields cannot be added to compareLogsResponse,
-// because nodes at protocol version 3 reject unknown fields in that message.
+// guardResponse is the state of a voter's startup rollback check.
 type guardResponse struct {
 	Term     uint64    `cbor:"1,keyasint"` // term of the last log entry
 	Index    uint64    `cbor:"2,keyasint"`
@@ -74,8 +73,7 @@ func (n *Node) guardState() guardResponse {
 	return r
 }
 
-// guardStates returns the state of the rollback guard on each voter that responds, including this node. A voter whose
-// software predates this RPC is reported with the zero state.
+// guardStates returns the state of the rollback guard on each voter that responds, including this node.
 func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guardResponse {
 	states := map[string]guardResponse{n.cfg.NodeID: n.guardState()}
 	var mu sync.Mutex
@@ -86,7 +84,7 @@ func (n *Node) guardStates(ctx context.Context, voters []string) map[string]guar
 		}
 		wait.Go(func() {
 			var r guardResponse
-			if err := n.call(ctx, id, methodGuard, struct{}{}, &r); err == nil || IsUnknownMethod(err, methodGuard) {
+			if err := n.call(ctx, id, methodGuard, struct{}{}, &r); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				states[id] = r

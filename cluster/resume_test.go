@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -185,23 +184,18 @@ func TestResume(t *testing.T) {
 	}
 }
 
-func TestResumeWithPreviousVersion(t *testing.T) {
+// A voter that returns an error may have been rolled back, so it must not count toward the quorum.
+func TestResumeCountsNoVoterThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := seededCluster(t, 3)
 		g.staggeredStop()
-		old := g.start(3, false)
-		old.net.Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error) {
-			if method == methodGuard || method == methodResume {
-				return nil, fmt.Errorf("the method %q is not known; the node may need a newer program", method)
-			}
-			return old.serve(ctx, from, method, request)
-		})
+		failMethod(g.start(3, false), methodGuard)
 		n := g.start(1, false)
 		g.assertBlocked(n, Blockage{})
-		if _, err := n.Resume(testContext(t), false, proceed); err != nil {
-			t.Fatal(err)
+
+		if _, err := n.Resume(testContext(t), false, proceed); !errors.Is(err, fault.Unavailable) {
+			t.Fatalf("got %v, want Unavailable", err)
 		}
-		g.assertServing(n, old)
 	})
 }
 

@@ -50,14 +50,12 @@ func (n *Node) serveFork(c forkMessage) (forkMessage, error) {
 	return forkMessage{n.forks.own}, nil
 }
 
-// callFork sends methodFork to a voter, which may be this node. A release without the method stores no ID.
+// callFork sends methodFork to a voter, which may be this node.
 func (n *Node) callFork(ctx context.Context, id string, c forkMessage) (r forkMessage, err error) {
 	if id == n.cfg.NodeID {
 		return n.serveFork(c)
 	}
-	if err = n.call(ctx, id, methodFork, c, &r); err != nil && IsUnknownMethod(err, methodFork) {
-		return forkMessage{}, nil
-	}
+	err = n.call(ctx, id, methodFork, c, &r)
 	return r, err
 }
 

@@ -70,16 +70,12 @@ func (n *Node) runRollbackCheck() {
 			return
 		}
 		asked := voters
-		comparisons, unsupported := n.compareLogsWithVoters(asked, func(r compareLogsResponse) {
+		comparisons := n.compareLogsWithVoters(asked, func(r compareLogsResponse) {
 			if end := r.end(); newest.Before(end) && len(r.Voters) > 0 {
 				voters, newest = r.Voters, end
 				n.learnMembers(r.Members)
 			}
 		})
-		if unsupported { // a voter's version lacks the log comparison RPC, so skip the check
-			n.guard.Release()
-			return
-		}
 		if slices.Equal(asked, voters) {
 			n.reviewQuorum(voters, comparisons)
 			_, wasRolledBack = n.guard.Decide(n.cfg.NodeID, voters, comparisons, wasRolledBack)
@@ -177,15 +173,14 @@ func (n *Node) seedIDs() []string {
 	return ids
 }
 
-// compareLogsWithVoters queries all other voters concurrently. The "unsupported" result is true if any of them runs a
-// version without this RPC.
-func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsResponse)) (comparisons map[string]rollback.Comparison, unsupported bool) {
+// compareLogsWithVoters queries all other voters concurrently. The result lacks those that fail to respond.
+func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsResponse)) map[string]rollback.Comparison {
 	ctx, cancel := context.WithTimeout(n.ctx, rollbackCheckTimeout)
 	defer cancel()
-	comparisons = map[string]rollback.Comparison{}
+	comparisons := map[string]rollback.Comparison{}
 	end, err := n.storage.LastPosition()
 	if err != nil {
-		return comparisons, false
+		return comparisons
 	}
 	var mu sync.Mutex
 	var wait sync.WaitGroup
@@ -196,16 +191,13 @@ func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsRespo
 		wait.Go(func() {
 			var r compareLogsResponse
 			err := n.call(ctx, id, methodCompareLogs, compareLogsRequest{end.Term, end.Index, n.cfg.Address}, &r)
-			lacks, gap := 0, 0
-			if err == nil {
-				lacks, gap = n.countTicksAfter(ctx, r.Index, "")
-			}
-			mu.Lock()
-			defer mu.Unlock()
 			if err != nil {
-				unsupported = unsupported || IsUnknownMethod(err, methodCompareLogs)
 				return
 			}
+			lacks, gap := n.countTicksAfter(ctx, r.Index, "")
+
+			mu.Lock()
+			defer mu.Unlock()
 			each(r)
 			comparisons[id] = rollback.Comparison{
 				Term: r.Now, End: rollback.Position{Term: r.Term, Index: r.Index}, Missed: r.Missed, Lacks: lacks, Gap: r.Gap + gap,
@@ -213,7 +205,7 @@ func (n *Node) compareLogsWithVoters(voters []string, each func(compareLogsRespo
 		})
 	}
 	wait.Wait()
-	return comparisons, unsupported
+	return comparisons
 }
 
 func (n *Node) serveCompareLogs(ctx context.Context, from string, c compareLogsRequest) (compareLogsResponse, error) {

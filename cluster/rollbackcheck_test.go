@@ -213,49 +213,49 @@ func TestRecoverAfterRollback(t *testing.T) {
 	}
 }
 
-// actAsPreviousVersion makes a node respond like the previous release, which lacks the newer peer RPCs.
-func actAsPreviousVersion(n *Node) {
+// failMethod makes a node respond to a peer RPC as if it did not know the method.
+func failMethod(n *Node, failing string) {
 	n.net.Handle(func(ctx context.Context, from, method string, request []byte) ([]byte, error) {
-		if method == methodCompareLogs || method == methodNodes {
-			return nil, fmt.Errorf("the method %q is not known; the node may need a newer program", method)
+		if method == failing {
+			return nil, fmt.Errorf("the method %q is not known", method)
 		}
 		return n.serve(ctx, from, method, request)
 	})
 }
 
-// TestStartWithOneNodeDown checks that a node that was down for a long time catches up from the only available peer,
-// even if that peer runs the previous release.
+func TestNodesWithoutTheLeadersList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newTestCluster(t, 3)
+		failMethod(g.leader(), methodNodes)
+
+		if all := g.follower().Nodes(testContext(t)); len(all) != 3 || !all[0].Healthy || !all[1].Healthy || !all[2].Healthy {
+			t.Fatalf("Nodes: got %+v, want 3 healthy nodes", all)
+		}
+	})
+}
+
+// TestStartWithOneNodeDown checks that a node that was down for a long time catches up from the only available peer.
 func TestStartWithOneNodeDown(t *testing.T) {
-	for name, aged := range map[string]bool{"the same program": false, "the released program": true} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				g := newTestCluster(t, 3)
-				leader, n := g.leader(), g.follower()
-				if aged {
-					actAsPreviousVersion(leader)
-				}
-				if all := n.Nodes(testContext(t)); len(all) != 3 || !all[0].Healthy || !all[1].Healthy || !all[2].Healthy {
-					t.Fatalf("Nodes: got %+v, want 3 healthy nodes", all)
-				}
-				g.crash(n)
-				time.Sleep(5 * time.Second) // let the other nodes advance
-				for _, o := range g.nodes {
-					if o != n && o != leader {
-						g.crash(o)
-					}
-				}
-				g.net.Delay(20 * time.Millisecond) // slow down the catch-up
-				n = g.start(nodeNumber(n), false)
-				g.awaitReady(n)
-				mustPropose(t, n, statetest.LeaseOne)
-				if n.Status().PutBack {
-					t.Error("a node that was only away says that it was put back")
-				}
-				g.net.Delay(0)
-				time.Sleep(time.Second) // let delayed messages drain
-			})
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g := newTestCluster(t, 3)
+		leader, n := g.leader(), g.follower()
+		g.crash(n)
+		time.Sleep(5 * time.Second) // let the other nodes advance
+		for _, o := range g.nodes {
+			if o != n && o != leader {
+				g.crash(o)
+			}
+		}
+		g.net.Delay(20 * time.Millisecond) // slow down the catch-up
+		n = g.start(nodeNumber(n), false)
+		g.awaitReady(n)
+		mustPropose(t, n, statetest.LeaseOne)
+		if n.Status().PutBack {
+			t.Error("a node that was only away says that it was put back")
+		}
+		g.net.Delay(0)
+		time.Sleep(time.Second) // let delayed messages drain
+	})
 }
 
 // truncateLog makes a node snapshot and compact its log, as it does after a key is destroyed.

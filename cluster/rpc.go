@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"cryptoserve/cluster/state"
@@ -74,8 +73,7 @@ type indexRequest struct {
 
 type digestResponse struct {
 	Digest [32]byte `cbor:"1,keyasint"`
-	// DivergedAt is set instead of Digest by a node that has stopped with ErrDiverged. Older versions reject such a
-	// response, and so treat the digest as unknown.
+	// DivergedAt is set instead of Digest by a node that has stopped with ErrDiverged.
 	DivergedAt uint64 `cbor:"2,keyasint,omitempty"`
 }
 
@@ -154,7 +152,7 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 	case methodFork:
 		response, err = decodeAndHandle(request, n.serveFork)
 	default:
-		return nil, fmt.Errorf(frozenUnknownMethod+"; the node may need an upgrade", method)
+		return nil, fmt.Errorf("the method %q is not known; the node may need an upgrade", method)
 	}
 	if err != nil {
 		return nil, err
@@ -168,11 +166,6 @@ func decodeAndHandle[Q, A any](request []byte, result func(Q) (A, error)) (any, 
 		return nil, err
 	}
 	return result(q)
-}
-
-// IsUnknownMethod reports whether a call failed because the other node runs a version without the method.
-func IsUnknownMethod(err error, method string) bool {
-	return strings.Contains(err.Error(), fmt.Sprintf(frozenUnknownMethod, method))
 }
 
 // isUnreachable reports whether a failed RPC is known not to have reached the peer.

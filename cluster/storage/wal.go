@@ -30,8 +30,7 @@ var keyWALID = []byte("Tail")
 // A clean shutdown removes the file.
 //
 // The first write after a checkpoint also syncs the high-water mark, the file that records the last log index. If the
-// WAL is then lost, raft.db ends before that index. The loss is therefore detected even after a power failure, and even
-// by older versions that ignore the WAL.
+// WAL is then lost, raft.db ends before that index. The loss is therefore detected even after a power failure.
 type wal struct {
 	store  raft.LogStore // raft.db
 	stable *stableStore  // also raft.db

@@ -175,7 +175,7 @@ func TestInvariant02FlippedByteInTail(t *testing.T) {
 }
 
 // TestStaleWAL checks that moved, duplicated and stale groups are not accepted. A missing WAL must be detected, even
-// after a power failure and by the previous release, which does not read the file.
+// after a power failure.
 func TestStaleWAL(t *testing.T) {
 	c, other := newCrashImage(t, 30, 30, 30), newCrashImage(t, 30, 30, 30)
 	move := func(from, to int) []byte {
@@ -308,61 +308,6 @@ func TestFailedSyncIsAnError(t *testing.T) {
 		}
 	}
 	write(t, s, 2)
-}
-
-// TestPreviousVersionAndWAL checks that the previous release can open a directory after a clean close or a crash that
-// followed a checkpoint, and that its changes are preserved.
-func TestPreviousVersionAndWAL(t *testing.T) {
-	cfg := testConfig(t, t.TempDir())
-	s := mustOpen(t, cfg)
-	write(t, s, 9)
-	var crashed string
-	records := s.wal.stable.store
-	s.wal.stable.store = &crashPoints{StableStore: records, at: func() {
-		if crashed == "" {
-			crashed = copyDir(t, cfg.Dir)
-		}
-	}}
-	mustClose(t, s)
-	for name, dir := range map[string]string{"closed": cfg.Dir, "a crash": crashed} {
-		cfg.Dir = dir
-		released := openReleased(t, cfg)
-		if err := compareLog(released, nil); !strings.Contains(err.Error(), "entries 1 to 9,") {
-			t.Errorf("%s: it finds %v", name, err)
-		}
-		// A new leader replaces the last two entries with one.
-		other := raft.Log{Index: 8, Term: 99, Type: raft.LogCommand, Data: []byte("other")}
-		if err := errors.Join(released.Logs().DeleteRange(8, 9), released.Logs().StoreLog(&other)); err != nil {
-			t.Fatal(err)
-		}
-		mustClose(t, released)
-		s := mustOpen(t, cfg)
-		var l raft.Log
-		last, err := s.Logs().LastIndex()
-		if err := errors.Join(err, s.Logs().GetLog(8, &l)); err != nil || last != 8 || l.Term != 99 {
-			t.Errorf("%s: the log ends at %d, and entry 8 is of term %d: %v", name, last, l.Term, err)
-		}
-		mustClose(t, s)
-	}
-}
-
-// openReleased opens a directory as the previous release does, ignoring the WAL.
-func openReleased(t *testing.T, cfg Config) *Store {
-	t.Helper()
-	bolt, err := openBolt(filepath.Join(cfg.Dir, databaseFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &Store{bolt: bolt}
-	var reach uint64
-	if s.mark, reach, _, err = openMark(cfg.Dir, markFile, cfg.Keys); err != nil {
-		t.Fatal(err)
-	}
-	s.logs = &logStore{store: bolt, keys: cfg.Keys, mark: s.mark}
-	if _, err := s.logs.verify(reach, 0); err != nil {
-		t.Fatal(err)
-	}
-	return s
 }
 
 // TestShredClearsWAL checks that no file contains an old command after Shred.
