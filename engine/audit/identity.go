@@ -3,7 +3,6 @@ package audit
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -62,18 +61,6 @@ func (id *Identity) filter() (f filter) {
 		return false
 	}
 	return f
-}
-
-// owns is like filter, for a decoded record that a search by name has found.
-func (id *Identity) owns(e *Entry) bool {
-	usesOwn := func(item []any) bool { return slices.Contains(id.Own, decodedText(item, itemKeyID)) }
-	if slices.Contains(id.Own, e.KeyID) || slices.ContainsFunc(e.Items, usesOwn) {
-		return true
-	}
-	at, _ := time.Parse(time.RFC3339Nano, e.Time) // the log writes only valid timestamps
-	return !slices.Contains(id.Foreign, e.KeyID) &&
-		slices.ContainsFunc(id.Names, func(t Tenure) bool { return t.covers(at, []byte(e.KeyID)) }) &&
-		!slices.ContainsFunc(id.OtherKinds, func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) })
 }
 
 // usesInItem reports whether an item of a batch used one of the key versions.

@@ -3,7 +3,6 @@ package audit
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -360,19 +359,6 @@ func TestSearchesWhileTheLogIsWritten(t *testing.T) {
 	searching.Wait()
 	stop()
 	work.Wait()
-}
-
-// Results from an older node are filtered again because it does not support all query fields.
-func TestFilterResultsOfOlderNodes(t *testing.T) {
-	found := SearchResult{Next: 7, Records: []Entry{
-		{Sequence: 9, Action: "key.rotate", Subject: "user_1", Time: "2026-01-03T00:00:00Z"}, {Sequence: 8, Action: "key.rotate", Time: "2026-01-02T00:00:00Z"},
-		{Sequence: 7, Action: "crypto.encrypt", Time: "2026-01-01T00:00:00Z"},
-	}}
-	found.Filter(&Query{Actions: []string{"key.rotate"}, Except: "user_1"})
-	if len(found.Records) != 1 || found.Records[0].Sequence != 8 || found.Reached != testStart {
-		text, _ := json.Marshal(found)
-		t.Errorf("left %s", text)
-	}
 }
 
 func FuzzDecodeIndex(f *testing.F) {

@@ -3,7 +3,6 @@ package audit
 import (
 	"bytes"
 	"math"
-	"slices"
 	"strconv"
 )
 
@@ -76,26 +75,6 @@ func appendItemText(b []byte, text [len(itemText)]string, keyID []byte) []byte {
 		}
 	}
 	return b[:end]
-}
-
-// Positions in an element of Entry.Items.
-const (
-	itemCode  = 2
-	itemKeyID = 4
-)
-
-// decodedText returns a string of an element of Entry.Items, or "" if it was omitted.
-func decodedText(item []any, position int) (text string) {
-	if position < len(item) {
-		text, _ = item[position].(string)
-	}
-	return text
-}
-
-// Succeeded reports whether the request succeeded. For a batch, at least one item must have.
-func (e *Entry) Succeeded() bool {
-	passed := func(item []any) bool { return decodedText(item, itemCode) == "" }
-	return e.Result == Success.String() && (len(e.Items) == 0 || slices.ContainsFunc(e.Items, passed))
 }
 
 // unquoted strips the enclosing quotes.

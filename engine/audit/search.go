@@ -41,39 +41,21 @@ type Query struct {
 	Result    string `json:"result,omitempty"` // denied and failed also match batches with failed items
 	Code      string `json:"code,omitempty"`   // also matches batch items
 	// KeyVersions are further key IDs that satisfy the KeyID filter. Mentions selects the records that contain a text
-	// in any field. Nodes that run an earlier release ignore both fields.
+	// in any field.
 	KeyVersions []string `json:"key_versions,omitempty"`
 	Mentions    string   `json:"mentions,omitempty"`
 	// Actions and Subjects select records with any of the listed values. The Except field names a subject whose records
-	// are excluded. Nodes that run an earlier release ignore these fields, so pass their results through
-	// SearchResult.Filter.
+	// are excluded.
 	Subjects []string `json:"subjects,omitempty"`
 	Actions  []string `json:"actions,omitempty"`
 	Except   string   `json:"except,omitempty"`
 	// OnNamedKey lists those of the Actions that match only if they used a named key. Such a record has the key as its
-	// resource, and a context. Earlier releases ignore this field as well.
+	// resource, and a context.
 	OnNamedKey []string `json:"on_named_key,omitempty"`
 	Limit      int      `json:"limit"` // maximum number of records or groups, at least 1; see also maxResultBytes
-	// Identity takes the place of Context and KeyID. GroupBy requests a Summary instead of records. Releases before
-	// cluster protocol version 6 ignore both fields.
+	// Identity takes the place of Context and KeyID. GroupBy requests a Summary instead of records.
 	Identity *Identity `json:"identity,omitempty"`
 	GroupBy  string    `json:"group_by,omitempty"`
-}
-
-// Filter applies q.Actions, q.OnNamedKey, q.Subjects, q.Except and q.Identity to a result from a node whose release
-// ignores them.
-func (f *SearchResult) Filter(q *Query) {
-	all := len(f.Records)
-	oldest := earliest(f.Records)
-	f.Records = slices.DeleteFunc(f.Records, func(e Entry) bool {
-		return len(q.Actions) > 0 && !slices.Contains(q.Actions, e.Action) || q.Except != "" && e.Subject == q.Except ||
-			len(q.Subjects) > 0 && !slices.Contains(q.Subjects, e.Subject) ||
-			slices.Contains(q.OnNamedKey, e.Action) && (e.Resource == "" || e.Context == "") ||
-			q.Identity != nil && !q.Identity.owns(&e)
-	})
-	if f.Next > 0 && f.Reached.IsZero() && len(f.Records) < all {
-		f.Reached = oldest // the page is no longer full, so report how far the search got
-	}
 }
 
 // maxResultBytes is the approximate limit on the total size of the lines in one result, regardless of Query.Limit. A

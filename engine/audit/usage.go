@@ -19,13 +19,12 @@ type UsageQuery struct {
 	Month string   `json:"month,omitempty"` // such as 2026-12; empty means all months
 	After UsageKey `json:"after"`           // return only rows that sort after this UsageKey
 	Limit int      `json:"limit"`
-	// Subjects, if not empty, selects subjects by ID. Nodes of earlier versions ignore it and Budget.
+	// Subjects, if not empty, selects subjects by ID.
 	Subjects []string `json:"subjects,omitempty"`
 	// Budget, if not 0, is the time after which no older segment is read, once the result reaches back to AtLeastSince.
 	Budget       time.Duration `json:"budget,omitempty"`
 	AtLeastSince time.Time     `json:"at_least_since,omitzero"`
-	// Uses, if not nil, asks for the uses of keys and secrets instead of each month's cryptographic requests. Nodes up to
-	// 1.5.0 ignore it; see Usage.CountsUses.
+	// Uses, if not nil, asks for the uses of keys and secrets instead of each month's cryptographic requests.
 	Uses *UseQuery `json:"uses,omitempty"`
 }
 
@@ -42,11 +41,6 @@ type UseQuery struct {
 	ByDay      bool `json:"by_day,omitempty"`
 	ByResource bool `json:"by_resource,omitempty"` // and context
 	ByKeyID    bool `json:"by_key_id,omitempty"`
-}
-
-// Selects reports whether the query covers a subject.
-func (q *UsageQuery) Selects(subject string) bool {
-	return len(q.Subjects) == 0 || slices.Contains(q.Subjects, subject)
 }
 
 // Period returns the time range [from, to) of the query. A zero time means no bound.

@@ -209,3 +209,17 @@ func TestUsageReportsAMissingSegment(t *testing.T) {
 		t.Errorf("got %+v, %v, want a gap", got, err)
 	}
 }
+
+// Positions in an element of Entry.Items.
+const (
+	itemCode  = 2
+	itemKeyID = 4
+)
+
+// decodedText returns a string of an element of Entry.Items, or "" if it was omitted.
+func decodedText(item []any, position int) (text string) {
+	if position < len(item) {
+		text, _ = item[position].(string)
+	}
+	return text
+}

@@ -68,7 +68,6 @@ func (a *AuditLogs) Search(
 			return auditquery.NodeResult{Node: m.ID}
 		}
 		found, err := readLog(ctx, a.peers, m, methodAudit, page, a.local.Search)
-		found.Filter(&page)
 		return auditquery.NodeResult{Node: m.ID, Problem: a.problem(m.ID, err), SearchResult: found}
 	})
 }

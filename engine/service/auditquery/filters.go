@@ -188,23 +188,17 @@ func (s *Service) rejectUnknown(ctx context.Context, q *audit.Query) error {
 	return nil
 }
 
-// unsearched returns a warning for each node whose matching records may be missing although no search failed.
+// unsearched returns a warning for each removed node whose matching records may be missing although no search failed.
 func unsearched(view usecase.View, q *audit.Query, searched []NodeResult) (warnings []string) {
-	// Releases before cluster protocol version 4 ignore batch items, the creation of a context and the versions of a
-	// key, and stop at a segment that was written while the clock was behind.
-	newFilter := !q.From.IsZero() || q.Context != "" || q.Code != "" || len(q.KeyVersions) > 0 ||
-		q.Result == audit.Denied.String() || q.Result == audit.Failed.String()
 	for _, m := range view.Members() {
-		switch {
-		case m.Status == entity.MemberRemoved:
-			archived := slices.ContainsFunc(searched, func(p NodeResult) bool { return p.Node == m.ID })
-			if !archived && (q.From.IsZero() || q.From.UnixMilli() <= m.RemovedAt) {
-				warnings = append(warnings, fmt.Sprintf("the log of %s was not searched because the node was removed; "+
-					"read its audit directory with 'cryptoserved audit print DIR'", m.ID))
-			}
-		case newFilter && m.CommandVersion < 4, (q.Identity != nil || q.GroupBy != "") && m.CommandVersion < 6:
-			warnings = append(warnings, fmt.Sprintf("%s runs an older release, whose search can miss records; upgrade "+
-				"the node", m.ID))
+		if m.Status != entity.MemberRemoved {
+			continue
+		}
+
+		archived := slices.ContainsFunc(searched, func(p NodeResult) bool { return p.Node == m.ID })
+		if !archived && (q.From.IsZero() || q.From.UnixMilli() <= m.RemovedAt) {
+			warnings = append(warnings, fmt.Sprintf("the log of %s was not searched because the node was removed; "+
+				"read its audit directory with 'cryptoserved audit print DIR'", m.ID))
 		}
 	}
 	return warnings

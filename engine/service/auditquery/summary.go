@@ -16,19 +16,9 @@ type Group struct {
 	Last      audit.Entry
 }
 
-// addSummaries adds the nodes' summaries to the result, with a warning for each that is incomplete. The records of a
-// node that cannot summarize become groups of one.
+// addSummaries adds the nodes' summaries to the result, with a warning for each that is incomplete.
 func (r *SearchResult) addSummaries(q *audit.Query, parts []NodeResult) {
 	r.Hours = map[int64]int{}
-	for i := range r.Records {
-		if e := &r.Records[i]; e.Result != audit.Started.String() {
-			group := Group{Count: 1, Succeeded: e.Succeeded(), Last: *e}
-			group.Last.Items = nil // as in a node's summary
-			r.Groups = append(r.Groups, group)
-			r.Hours[group.time().Truncate(time.Hour).UnixMilli()]++
-		}
-	}
-	r.Records = []audit.Entry{}
 	for i := range parts {
 		node, summary := parts[i].Node, parts[i].Summary
 		if summary == nil {

@@ -185,16 +185,16 @@ func (s *Service) queryUsage(ctx context.Context, caller string, q *audit.UsageQ
 	if len(parts) > 0 && !slices.ContainsFunc(parts, func(p NodeUsage) bool { return p.Problem != ProblemBusy }) {
 		return nil, errTooManySearches
 	}
+
+	// A response that ignores the query must not pass for evidence that a key is unused.
 	for i := range parts {
 		if p := &parts[i]; q.Uses != nil && !p.CountsUses {
-			p.Problem = cmp.Or(p.Problem, problemOlderRelease)
+			p.Problem = cmp.Or(p.Problem, problemUsesNotCounted)
 		}
 	}
 
 	result := mergeUsage(parts, q.Limit-1)
 	result.Warnings = usageWarnings(s.base.Store.View(), q, parts)
-	// A node of an earlier version returns all subjects.
-	result.Rows = slices.DeleteFunc(result.Rows, func(r UsageRow) bool { return !q.Selects(r.Subject) })
 	s.resolveNames(result.Rows)
 	return result, nil
 }

@@ -201,7 +201,7 @@ func TestPlanReportsAnIncompleteListOfCallers(t *testing.T) {
 	version := w.Store.View().Tenant(owner.Subject.Tenant).Context("user-pii").ActiveKey
 	digests := map[string]bool{}
 	for name, result := range map[string]auditquery.NodeUsage{
-		"complete": complete, "1.5.0": {}, "unreachable": {Problem: "unreachable"}, "busy": {Problem: auditquery.ProblemBusy},
+		"complete": complete, "ignored": {}, "unreachable": {Problem: "unreachable"}, "busy": {Problem: auditquery.ProblemBusy},
 		"timed out":    {Usage: audit.Usage{CountsUses: true, OutOfTime: true}},
 		"expired":      {Usage: audit.Usage{CountsUses: true, Before: true, Since: w.Now()}},
 		"rebuilding":   {Usage: audit.Usage{CountsUses: true, Unindexed: 1}},
