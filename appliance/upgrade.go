@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -175,9 +176,6 @@ func (n *node) upgradeBootstrap(ctx context.Context) (to string, err error) {
 	return to, err
 }
 
-// unreportedProtocolVersion is the cluster protocol version assumed for binaries that lack 'version --commands'.
-const unreportedProtocolVersion = 2
-
 // NewestCommand returns the newest cluster protocol version that this build supports.
 func NewestCommand() uint32 { return command.LatestVersion() }
 
@@ -189,12 +187,10 @@ func (n *node) checkInstalled(ctx context.Context, version string) error {
 		return err
 	}
 	known, err := host.RunProgram(ctx, path, "version", "--commands")
-	newest, wrong := strconv.ParseUint(known, 10, 32)
-	switch {
-	case err != nil:
-		newest = unreportedProtocolVersion
-	case wrong != nil:
-		return fault.Wrap(fault.Conflict, op, "the installed binary did not report a valid cluster protocol version", wrong)
+	newest, malformed := strconv.ParseUint(known, 10, 32)
+	if err = cmp.Or(err, malformed); err != nil {
+		return fault.Wrap(fault.Conflict, op, "the installed binary did not report a valid cluster protocol version; "+
+			"install the running version or a newer one", err)
 	}
 	if n.cluster == nil { // unprovisioned or sealed
 		if n.identity != nil && newest < uint64(command.LatestVersion()) {

@@ -48,7 +48,7 @@ func writeVaultToken(ctx context.Context, n *unattended.Node) error {
 	app := applicationNamed(records, vaultApplication)
 	if app == nil {
 		var signing []entity.SigningGrant
-		if n.View().Cluster().Since6() && records.Context(signingContext) != nil {
+		if records.Context(signingContext) != nil {
 			signing = []entity.SigningGrant{{Context: signingContext, MaxKeys: maxKeys}}
 		}
 		var err error
@@ -75,8 +75,8 @@ func writeVaultToken(ctx context.Context, n *unattended.Node) error {
 	return atomicfile.Replace(path, []byte(token+"\n"))
 }
 
-// needsOwner reports whether the cause of an error is the cluster's state, such as a disabled application or an upgrade
-// that is not finalized. The node must start anyway, so that the owner can fix it.
+// needsOwner reports whether the cause of an error is the cluster's state, such as a disabled application. The node
+// must start anyway, so that the owner can fix it.
 func needsOwner(err error) bool {
 	kind := fault.Of(err)
 	return kind == fault.Conflict || kind == fault.Forbidden || kind == fault.KeyState ||

@@ -160,7 +160,6 @@ var Kinds = []Kind{
 	node("clock-unsynchronized", Notice, "No time service keeps the host's clock correct"),
 	node("unit-depends-on-share", Notice, "A systemd drop-in keeps the service from starting without a share"),
 	node("name-not-applied", Notice, "The node keeps its previous name"),
-	node("findings-unknown", Notice, "The node's version does not report its findings to its peers"),
 	cluster("upgrade-not-finalised", Notice, "An upgrade has not been finalized"),
 	node("standby", Notice, "The node is a standby and serves no requests"),
 }

@@ -37,14 +37,6 @@ func Unreachable() wire.NodeHealth {
 	})
 }
 
-// Outdated returns the entry of a node whose version does not report findings to its peers.
-func Outdated() wire.NodeHealth {
-	return inferred(wire.HealthUnknown, Finding{
-		"findings-unknown", "The node runs a version that does not report its findings to other nodes.",
-		"Run 'cryptoserve status' on the node's host, or upgrade the node.",
-	})
-}
-
 func inferred(state string, f Finding) wire.NodeHealth {
 	return wire.NodeHealth{State: state, Findings: Reasons([]Finding{f})}
 }

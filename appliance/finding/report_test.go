@@ -56,7 +56,7 @@ func TestEveryFindingOfAPeerIsReported(t *testing.T) {
 
 func TestNodeThatDoesNotReportIsNotHealthy(t *testing.T) {
 	for want, silent := range map[string]wire.NodeHealth{
-		wire.HealthUnknown: Outdated(), wire.HealthProblems: Unreachable(),
+		wire.HealthUnknown: {State: wire.HealthUnknown}, wire.HealthProblems: Unreachable(),
 	} {
 		silent.Name = "b"
 		report := Report([]wire.NodeHealth{nodeWith("a"), silent}, nil, "")

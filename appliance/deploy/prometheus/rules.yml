@@ -172,7 +172,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "Another node's state differs from the majority's"
-          description: "That node stops serving, unless it runs a release before 1.3.0."
+          description: "That node stops serving until it is rebuilt."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservepeerdiverged
       - alert: CryptoServeNoWrites
         expr: cryptoserve_finding{code="ledger-unavailable"} == 1

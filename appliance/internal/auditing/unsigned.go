@@ -89,9 +89,8 @@ func (s *Signer) Watch(ctx context.Context, logs *peers.AuditLogs, current func(
 			return
 		case <-tick.C:
 		}
-		// Skip the check while checkpoints cannot be committed: before cluster protocol version 3, or without a quorum.
-		// Quorum loss is reported by a separate finding.
-		if c := s.cluster().View().Cluster(); c == nil || !c.Since3() || !s.cluster().Status().Healthy || !current() {
+		// Checkpoints cannot be committed without a quorum, whose loss is reported by a separate finding.
+		if !s.cluster().Status().Healthy || !current() {
 			clear(seen)
 			s.unsigned.Store(nil)
 			continue

@@ -30,8 +30,7 @@ func (r *Report) addDigests(s cluster.DigestStatus) {
 	case len(s.Differing) > 0: // does not affect this node's state
 		r.Reasons = append(r.Reasons, wire.Reason{
 			Code: "peer-diverged", Detail: "The replicated state of " + names + " differs from the majority's.",
-			NextStep: "Run 'cryptoserve status' there. A node that runs a release before 1.3.0 keeps serving: stop it " +
-				"and upgrade it. Then rebuild the node; see runbooks/failed-node.md.",
+			NextStep: "Run 'cryptoserve status' there, and then rebuild the node; see runbooks/failed-node.md.",
 		})
 	}
 }

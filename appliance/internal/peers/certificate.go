@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"cryptoserve/cluster"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/service/nodes"
 )
@@ -43,14 +42,11 @@ func (s *Service) Certificate(ctx context.Context, id string, call nodes.Certifi
 		method = methodReadCertificate
 	}
 	response, err := callMember(ctx, s, method, id, call)
-	return response.State, response.problem(method.name, err)
+	return response.State, response.problem(err)
 }
 
-func (r *certificateResponse) problem(method string, err error) error {
+func (r *certificateResponse) problem(err error) error {
 	switch {
-	case err != nil && cluster.IsUnknownMethod(err, method):
-		return fault.New(fault.Conflict, opCertificate, "the node runs an older version whose certificate cannot be "+
-			"managed remotely; upgrade it, or follow operate/tls.md on its host")
 	case err != nil:
 		return fault.Wrap(fault.Unavailable, opCertificate, "the node did not respond; check the service on its "+
 			"host, then check which certificate it has", err)

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/cluster"
 	"cryptoserve/engine/fault"
 )
 
@@ -50,8 +49,7 @@ func (s *Service) stop(
 				return
 			}
 			if _, err := method.Call(ctx, s, m, request); err != nil {
-				errs[i] = fmt.Errorf("the node is unreachable or runs an older version; stop the service on its "+
-					"host: %w", err)
+				errs[i] = fmt.Errorf("the node is unreachable; stop the service on its host: %w", err)
 			}
 		})
 	}
@@ -84,18 +82,13 @@ type UpgradeResponse struct {
 
 // Upgrade restarts another member into the version that is installed on its host, and returns both versions.
 func (s *Service) Upgrade(ctx context.Context, id string, request UpgradeRequest) (from, to string, err error) {
-	response, err := s.restart(ctx, MethodUpgrade, id, request,
-		"the node is unreachable or runs an older version; run 'cryptoserve upgrade' on its host")
+	response, err := s.restart(ctx, MethodUpgrade, id, request, "the node is unreachable; run 'cryptoserve upgrade' on its host")
 	return response.From, response.To, err
 }
 
 // Restart restarts another member into the version that it runs.
 func (s *Service) Restart(ctx context.Context, id string, request UpgradeRequest) error {
 	_, err := s.restart(ctx, MethodRestart, id, request, "the node is unreachable; check the service on its host")
-	if err != nil && cluster.IsUnknownMethod(err, MethodRestart.name) {
-		return fault.New(fault.Conflict, opRestart, "the node runs an older version that cannot be restarted "+
-			"remotely; upgrade it, or run 'systemctl restart cryptoserve' on its host")
-	}
 	return err
 }
 

@@ -53,12 +53,10 @@ func (s *Service) MaintainEndorsements(ctx context.Context) {
 			s.port.WithdrawEndorsement(ctx)
 		}
 
-		if s.view().Cluster().Since8() {
-			// A failure is usual: the peer may be down, or have no grace period.
-			fanOut(s.Others(), func(m Member) error {
-				return s.port.RenewEndorsement(ctx, transport.Peer{ID: m.ID, Address: m.Address})
-			})
-		}
+		// A failure is usual: the peer may be down, or have no grace period.
+		fanOut(s.Others(), func(m Member) error {
+			return s.port.RenewEndorsement(ctx, transport.Peer{ID: m.ID, Address: m.Address})
+		})
 
 		select {
 		case <-ctx.Done():

@@ -11,7 +11,6 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/finding"
-	"cryptoserve/cluster"
 )
 
 const (
@@ -34,7 +33,7 @@ func (s *Service) Health(ctx context.Context) []wire.NodeHealth {
 			m.Name, api = record.Name, record.APIAddress()
 		}
 		if err != nil {
-			health = explainSilence(ctx, err, m.ID, api)
+			health = explainSilence(ctx, m.ID, api)
 		}
 		health.ID, health.Name = m.ID, m.Name
 		if health.Name == "" {
@@ -45,15 +44,11 @@ func (s *Service) Health(ctx context.Context) []wire.NodeHealth {
 }
 
 // explainSilence returns the entry of a member whose health RPC failed. api is its API address, or empty if unknown.
-func explainSilence(ctx context.Context, failure error, id, api string) wire.NodeHealth {
-	switch {
-	case cluster.IsUnknownMethod(failure, methodHealth.name):
-		return finding.Outdated()
-	case api != "" && claimsSealed(ctx, id, api):
+func explainSilence(ctx context.Context, id, api string) wire.NodeHealth {
+	if api != "" && claimsSealed(ctx, id, api) {
 		return finding.Sealed()
-	default:
-		return finding.Unreachable()
 	}
+	return finding.Unreachable()
 }
 
 // claimsSealed asks a member's API whether it is sealed. A sealed node cannot use its node key, so it has no cluster

@@ -11,8 +11,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// The peer RPCs. Released versions depend on these names and messages, so you may add fields and methods but must not
-// change existing ones. During an upgrade a member may not know a method yet, so every caller must tolerate a failure.
+// The peer RPCs. The previous release depends on these names and messages, so you may add fields and methods but must
+// not change existing ones. During an upgrade a member may not know a method yet, so every caller must tolerate a failure.
 // Declare a method that changes nothing with newQuery if a user waits for it.
 var (
 	// methodMembers returns the members that a node knows.
@@ -86,8 +86,7 @@ var (
 	MethodSeal = newMethod("seal", asJSON[StopRequest](), empty)
 	// MethodShutdown stops a node as part of a cluster shutdown.
 	MethodShutdown = newMethod("shutdown", asJSON[StopRequest](), empty)
-	// MethodRestart restarts a node into the version that it runs. It is not a field of UpgradeRequest, which an older
-	// node would ignore.
+	// MethodRestart restarts a node into the version that it runs.
 	MethodRestart = newMethod("restart", asJSON[UpgradeRequest](), asJSON[UpgradeResponse]())
 	// MethodUpgrade restarts a node so that it runs the version installed on its host.
 	MethodUpgrade = newMethod("upgrade", asJSON[UpgradeRequest](), asJSON[UpgradeResponse]())

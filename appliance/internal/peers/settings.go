@@ -116,7 +116,7 @@ func (s *Settings) ExportSettings(ctx context.Context, node string) (clustersett
 func (s *Settings) Reports(ctx context.Context) map[string]*clustersettings.Report {
 	reports, others := map[string]*clustersettings.Report{}, s.service.Others()
 	for i, report := range fanOut(others, func(m Member) *clustersettings.Report {
-		report, _ := query(ctx, s.service, methodSettingsReport, m) // the member is down, or runs an older version
+		report, _ := query(ctx, s.service, methodSettingsReport, m) // the member is down
 		return report
 	}) {
 		if report != nil {

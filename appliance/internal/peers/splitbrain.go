@@ -145,7 +145,7 @@ func (s *Service) probePrevious(
 		_, err = methodSuperseded.callOver(ctx, port, memberFromRecord(m), *promotion)
 		reached = err == nil
 	}
-	if active { // best effort: a previous version does not know the RPC
+	if active { // best effort
 		_, _ = methodSplitBrain.callOver(ctx, port, memberFromRecord(m), None{})
 	}
 	return active, reached

@@ -17,7 +17,7 @@ import (
 const (
 	// caLifetime is the lifetime of a new CA's certificate: 20 years, including leap days.
 	caLifetime = (20*365 + 5) * 24 * time.Hour
-	// caRenewedLifetime is the lifetime of a renewed certificate. Releases up to 1.4.0 reject a longer renewal.
+	// caRenewedLifetime is the lifetime of a renewed certificate.
 	caRenewedLifetime = 10 * 365 * 24 * time.Hour
 )
 
@@ -41,8 +41,7 @@ const (
 // issuer is a CA certificate with its HSM-protected signing key.
 //
 // A renewed CA certificate keeps the subject and key, so the old and the new one each verify certificates issued under
-// the other. Nodes can therefore exchange a renewed certificate by peer RPC instead of through the Raft log, and nodes
-// that run an older release can ignore it.
+// the other. Nodes can therefore exchange a renewed certificate by peer RPC instead of through the Raft log.
 type issuer struct {
 	certificate *x509.Certificate
 	signer      crypto.Signer

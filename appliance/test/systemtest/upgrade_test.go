@@ -52,7 +52,7 @@ func TestUpgrade(t *testing.T) {
 		{"exit 1", "", "", "cannot be executed"},
 		{"echo cryptoserve 9.9", "", "", "cannot be executed"},
 		{"echo cryptoserved 0.9", "echo 1", "", "protocol versions up to 1"},
-		{"echo cryptoserved 0.9", "exit 2", "", "protocol versions up to 2"}, // the released binary does not support the query
+		{"echo cryptoserved 0.9", "exit 2", "", "did not report a valid cluster protocol version"},
 		{"echo cryptoserved 9.9", "echo 99", "exit 1", "rejects the configuration"},
 		{"echo cryptoserved 9.9", "echo 99", "exit 0", "--interrupt"},
 	} {

@@ -11,8 +11,7 @@ import (
 // FIPSMismatch is the code of the notice that nodes run in different FIPS modes.
 const FIPSMismatch = "fips-mode-mismatch"
 
-// compareFIPS asks the reachable members for their FIPS settings, and adds a notice to s if they differ. A node that
-// runs an older version does not report its setting.
+// compareFIPS asks the reachable members for their FIPS settings, and adds a notice to status if they differ.
 func (s *Service) compareFIPS(ctx context.Context, status *ClusterStatus) {
 	if s.fipsSetting == nil {
 		return
@@ -20,7 +19,7 @@ func (s *Service) compareFIPS(ctx context.Context, status *ClusterStatus) {
 	settings := make([]string, len(status.Members))
 	var calls sync.WaitGroup
 	for i := range status.Members {
-		if m := &status.Members[i]; m.Status != nil && m.Status.Reachable && m.Status.CommandVersion >= 4 {
+		if m := &status.Members[i]; m.Status != nil && m.Status.Reachable {
 			calls.Go(func() { settings[i] = s.fipsSetting(ctx, m.Record.ID) })
 		}
 	}

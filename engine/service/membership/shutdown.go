@@ -2,18 +2,12 @@ package membership
 
 import (
 	"context"
-	"strings"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
-
-// shutdownVersion is the first cluster protocol version whose nodes support the shutdown RPC. A shutdown changes no
-// replicated state, so the version does not have to be finalized.
-const shutdownVersion = 4
 
 // StoppedNode is the result of a cluster shutdown for one node.
 type StoppedNode struct {
@@ -28,8 +22,8 @@ type StoppedNode struct {
 func (s *Service) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]StoppedNode, error) {
 	r := c.Begin(rbac.ShutdownCluster)
 	user, err := s.base.AuthorizeUser(c, rbac.ShutdownCluster)
-	if err == nil {
-		err = s.checkShutdown(ctx)
+	if err == nil && s.config.Shutdown == nil {
+		err = nodes.ErrClusterUnavailable
 	}
 	if err != nil {
 		return nil, s.base.Finish(c, &r, err)
@@ -54,23 +48,4 @@ func (s *Service) ShutdownCluster(ctx context.Context, c *usecase.Call) ([]Stopp
 		return nil
 	})
 	return members, err
-}
-
-// checkShutdown returns an error if a reachable node is too old to support cluster shutdown, because that node would
-// keep running.
-func (s *Service) checkShutdown(ctx context.Context) error {
-	if s.config.Shutdown == nil {
-		return nodes.ErrClusterUnavailable
-	}
-	var old []string
-	for _, n := range s.nodes.NodeStates(ctx) {
-		if n.Reachable && n.CommandVersion < shutdownVersion {
-			old = append(old, nodes.MemberName(s.store.View().Member(n.ID), n.ID))
-		}
-	}
-	if len(old) > 0 {
-		return fault.New(fault.Conflict, "engine.cluster",
-			"some nodes run a version that does not support cluster shutdown; upgrade or stop "+strings.Join(old, ", ")+" first")
-	}
-	return nil
 }

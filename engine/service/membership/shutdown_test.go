@@ -23,14 +23,10 @@ func TestShutdownCluster(t *testing.T) {
 	})
 	c.AddMember(2)
 	c.Raft.Set("node_1", "node_2")
-	c.Raft.Statuses[0].CommandVersion, c.Raft.Statuses[1].CommandVersion = 4, 3
 
 	viewer := c.UserNamed("viewer", entity.Viewer)
 	if _, err := c.Engine.Membership.ShutdownCluster(t.Context(), viewer); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("as a viewer: %v", err)
-	}
-	if _, err := c.Engine.Membership.ShutdownCluster(t.Context(), c.Operator); !errors.Is(err, fault.Conflict) {
-		t.Errorf("with a node of a previous version: %v", err)
 	}
 	if stopped != nil {
 		t.Fatalf("a rejected shutdown stopped %v", stopped)
