@@ -27,7 +27,7 @@ var frozenFiles = map[string]string{
 	schemaFile(8):          "0b100c32ac617986365fad99f4be43526fef80816b14c1a74891e0a0bf553754",
 	recordingFile(6):       "3f199c5b1fa07b4e2be9c628175e8711912beffd1f8531b54affb6aa26737679",
 	recordingFile(7):       "b3124c4e9976b66bf3ee8ef3b1a08ecc9539e46be71e08fc71768353e6557b64",
-	recordingFile(8):       "a6c9908dd59056675735fc67163aa8532fbcfa915abd1bc7649be07846e0a99b",
+	recordingFile(8):       "dc0aaca3a160cd5d5a43700b53a5b677d33a7a911475c247f5676b5030825139",
 }
 
 // frozenLines returns the lines of a file in frozenFiles.
