@@ -63,7 +63,7 @@ func TestPreviousRelease(t *testing.T) {
 	l := c.form()
 	first := c.nodes[0]
 	first.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed")
-	first.run("cd /root\n" + c.block(upgradesPage, "tar "))
+	first.run("cd /root\n" + c.block(upgradesPage, "tar ") + "\nsystemctl start cryptoserve")
 	c.awaitHealthy()
 
 	l.underLoad("the upgrade", func() {

@@ -103,24 +103,23 @@ func (c *Cluster) ProtocolVersion() uint32 {
 	return c.CommandVersion
 }
 
-// Since3 reports whether cluster protocol version 3 is finalized. Until then, a member may still run the release that
-// supports only version 2, so every command must have the same result as in that release.
+// Since3 reports whether cluster protocol version 3 is finalized. A command that was committed before then must have the
+// same result at every replay as in the release that supports only version 2.
 func (c *Cluster) Since3() bool { return c.ProtocolVersion() >= 3 }
 
-// Since4 reports whether cluster protocol version 4 is finalized. Until then, a member may still run the release that
-// supports only version 3, so no command may store a new field or have a different result than in that release.
+// Since4 is like Since3, for cluster protocol version 4.
 func (c *Cluster) Since4() bool { return c.ProtocolVersion() >= 4 }
 
-// Since5 is like Since4, for cluster protocol version 5.
+// Since5 is like Since3, for cluster protocol version 5.
 func (c *Cluster) Since5() bool { return c.ProtocolVersion() >= 5 }
 
-// Since6 is like Since4, for cluster protocol version 6.
+// Since6 is like Since3, for cluster protocol version 6.
 func (c *Cluster) Since6() bool { return c.ProtocolVersion() >= 6 }
 
-// Since7 is like Since4, for cluster protocol version 7.
+// Since7 is like Since3, for cluster protocol version 7.
 func (c *Cluster) Since7() bool { return c.ProtocolVersion() >= 7 }
 
-// Since8 is like Since4, for cluster protocol version 8.
+// Since8 is like Since3, for cluster protocol version 8.
 func (c *Cluster) Since8() bool { return c.ProtocolVersion() >= 8 }
 
 // ParseNodeKey parses a node's public key: an ECDSA P-256 SubjectPublicKeyInfo in DER.
