@@ -64,7 +64,7 @@ func (n *node) loops() []loop {
 		{"compresses and deletes old audit segments", immediately, n.retention.Run},
 		{"watches the audit log's backlog", immediately, func(ctx context.Context) { n.maintenance.Watch(ctx, n.audit) }},
 		{"writes audit tallies", immediately, n.audit.RunTallies},
-		{"signs the audit log", immediately, n.signer.Run},
+		{"signs the audit log", atMinimumVersion, n.signer.Run},
 		{"archives the audit log", immediately, func(ctx context.Context) {
 			n.archive.Run(ctx, n.signer, n.cfg.Audit.WitnessKeys())
 		}},

@@ -99,7 +99,8 @@ const (
 // ResealKeys re-encrypts the node's Ed25519 keys if they depend on a master key that could be retired.
 func (s *Signer) ResealKeys(ctx context.Context) error { return s.keys.reseal(ctx) }
 
-// Run signs the audit log and collects cosignatures until ctx is canceled.
+// Run signs the audit log and collects cosignatures until ctx is canceled. The cluster must be at the minimum protocol
+// version: an older state may reject a checkpoint, which would look like a forked log.
 func (s *Signer) Run(ctx context.Context) {
 	logged := ""
 	for ctx.Err() == nil {
@@ -228,9 +229,6 @@ func (s *Signer) handleCosign(ctx context.Context, _ string, body []byte) ([]byt
 
 // recordCheckpoint commits a signed checkpoint to the replicated state.
 func (s *Signer) recordCheckpoint(ctx context.Context, signed *notary.Signed) error {
-	if c := s.cluster().View().Cluster(); c == nil || !c.Since3() {
-		return nil // cluster protocol versions before 3 lack this command
-	}
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	_, err := s.cluster().Propose(ctx, command.RecordCheckpoint{Log: entity.AuditLog{

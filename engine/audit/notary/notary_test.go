@@ -184,10 +184,12 @@ func TestNodesCosignEachOther(t *testing.T) {
 func TestIdleNodeIsKnown(t *testing.T) {
 	c := newCluster(t, "a")
 	n := c.nodes["a"]
-	n.Record = func(context.Context, *Signed) error { return nil } // as in a cluster that is not finalised
-	check(t, n.round(t.Context()))
+	n.Record = func(context.Context, *Signed) error { return fault.New(fault.Unavailable, "test", "no quorum") }
+	if err := n.round(t.Context()); fault.Of(err) != fault.Unavailable {
+		t.Fatalf("without a quorum: got %v, want Unavailable", err)
+	}
+
 	n.Record = c.record
-	n.Newest().At = time.Now().Add(-witnessRetryInterval)
 	check(t, n.round(t.Context()))
 	s := c.known[checkpoint.Origin("bank", "a")]
 	if s == nil || s.N != 0 || s.Witness != n.cosigner.Key() {

@@ -63,7 +63,7 @@ func (n *Notary) round(ctx context.Context) error {
 	n.cosign(ctx, s)
 	n.publish(s)
 	err = n.Record(ctx, s)
-	n.recorded = err == nil && len(n.Keys(s.Origin)) > 0    // nothing is recorded while older releases are in the cluster
+	n.recorded = err == nil
 	n.clusterRejected.Store(errors.Is(err, fault.Conflict)) // the cluster has a conflicting checkpoint for this log
 	n.report("the cluster", err)
 	return nil
