@@ -11,7 +11,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 version=$1 out=$2 scope=${3:-}
 export GO=${GO:-go}
-tools/package/toolchain.sh
 
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC GOFLAGS="${GOFLAGS:-} -trimpath -buildvcs=false"
@@ -56,6 +55,8 @@ mkdir "$repository" "$work/tools"
 
 echo "package: cryptoserve $version"
 export GOFIPS140=${FIPS140:-v1.0.0} VERSION=$version WORK=$work PATH=$work/tools:$PATH
+tools/package/toolchain.sh
+
 # go run caches the linked program, unlike go build, and honors -trimpath, unlike go tool.
 for tool in goreleaser/nfpm/v2/cmd/nfpm CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod; do
 	"$GO" run -modfile=tools/package/go.mod -exec "cp -t '$work/tools'" "github.com/$tool"
