@@ -138,7 +138,4 @@ func TestHoldsRefuse(t *testing.T) {
 		_, err := w.Engine.Audit.SetAuditHold(t.Context(), auditor, &spec)
 		testbed.WantError(t, err, fault.Malformed, says)
 	}
-	before := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{Store: c.Store} })
-	_, err = before.Engine.Audit.SetAuditHold(t.Context(), before.UserNamed("ann", entity.Owner), &auditquery.HoldSpec{Name: "a", Reason: "r", From: november(1)})
-	testbed.WantError(t, err, fault.Conflict, "finalise")
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -56,14 +55,4 @@ func matchingActions(t *testing.T, golden []byte, pattern string) map[string]boo
 		t.Fatalf("no line of the golden file matches %s", pattern)
 	}
 	return actions
-}
-
-// TestNoValuesBeforeVersion4 checks that a released node could still open the log.
-func TestNoValuesBeforeVersion4(t *testing.T) {
-	t.Parallel()
-	w := testbed.New(t, testbed.Unfinalized)
-	records := w.Records(func() { w.Rotate("user-pii") })
-	if len(records) != 2 || records[1].Changes != nil || records[1].CommitIndex != 0 {
-		t.Errorf("got audit records %+v, want 2, the last without changes or a commit index", records)
-	}
 }

@@ -5,10 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/enginetest/testbed"
-	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/encryption"
 )
 
@@ -51,28 +48,5 @@ func TestUserAgentIsRecorded(t *testing.T) {
 		if name := fmt.Sprint("program-", i); recordedAgent(w, name) != name {
 			t.Fatalf("%s was recorded as another", name)
 		}
-	}
-}
-
-// The user agent is not recorded until the upgrade is finalized, because a node can still roll back to a version that
-// cannot open a log with this field.
-func TestUserAgentNeedsVersion3(t *testing.T) {
-	t.Parallel()
-	w := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{Store: c.Store} })
-	if got := recordedAgent(w, "curl"); got != "" {
-		t.Errorf("before version 3 is finalised the record has %q", got)
-	}
-	for _, c := range []command.Command{
-		command.AddMember{Member: entity.Member{
-			ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: entity.MemberActive, CommandVersion: 3, JoinedAt: 1,
-		}},
-		command.FinalizeVersion{Version: 3},
-	} {
-		if _, err := w.Store.Propose(t.Context(), c); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := recordedAgent(w, "curl"); got != "curl" {
-		t.Errorf("afterwards it has %q", got)
 	}
 }

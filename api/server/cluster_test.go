@@ -100,11 +100,11 @@ func (f *fixture) requestJoin() {
 	f.vars["fingerprint"] = entity.FormatFingerprint(join.Fingerprint())
 }
 
-// startUpgrade replaces the state with that of a cluster that is still at protocol version 4.
-func (f *fixture) startUpgrade() { f.startAtVersion(4) }
+// startUpgrade replaces the state with that of a cluster that has not finalized the latest protocol version.
+func (f *fixture) startUpgrade() { f.resetState(command.LatestVersion() - 1) }
 
-// startAtVersion replaces the state with that of a cluster at the given protocol version.
-func (f *fixture) startAtVersion(version uint32) {
+// resetState replaces the state with that of a new cluster at the given protocol version.
+func (f *fixture) resetState(version uint32) {
 	cluster := *f.State.View().Cluster()
 	cluster.CommandVersion = version
 	f.State.Rollback(enginetest.Snapshot{})

@@ -96,9 +96,6 @@ func TestClusterSettingsAreValidatedFirst(t *testing.T) {
 	f.expectSettings(alice, name+`}`, http.StatusOK, 1, `"applied"`)
 	f.expectSettings(alice, name+`}`, http.StatusOK, 1, `"unchanged"`)
 	f.expectSettings(alice, adoptClusterSettings+`{"node":"host-3"}`, http.StatusServiceUnavailable, 1, "host-3")
-
-	f.startUpgrade()
-	f.expectSettings(alice, name+`}`, http.StatusConflict, 0, "cluster finalise 5")
 }
 
 func TestShorterAuditRetentionNeedsConfirmation(t *testing.T) {
@@ -262,19 +259,6 @@ func TestAReplacedServiceNameIsKept(t *testing.T) {
 	}
 }
 
-func TestAServiceNameChangeBeforeVersion6OnlyWarns(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	f.startAtVersion(5)
-	f.expectSettings(alice, changeClusterSettings+`{"set":{"service_name":"a"}}`, http.StatusOK, 1)
-	f.expectSettings(alice, changeClusterSettings+`{"set":{"service_name":"b"}}`, http.StatusOK, 2, "the name a will fail")
-	if got := string(f.State.View().ClusterSettings().Values); got != `{"service_name":"b"}` {
-		t.Errorf("got %s, want no key of version 6", got)
-	}
-	f.expectSettings(alice, changeClusterSettings+`{"set":{"previous_service_names":["a"]}}`, http.StatusBadRequest, 2,
-		"version 6")
-}
-
 func TestARejectedInvitationIsNamed(t *testing.T) {
 	t.Parallel()
 	a := newFixture(t).run(`POST /api/v1/auth/invitations/accept {"code":"a","name":"b","password":"a long password"}`)
@@ -293,7 +277,4 @@ func TestSecretSizeSetting(t *testing.T) {
 	}
 	f.expectSettings(alice, raiseSecretLimit, http.StatusOK, 1, `"applied"`)
 	f.expectSettings(alice, showClusterSettings, http.StatusOK, 1, `"limits.secret_bytes":524288`, `"name":"limits.secret_bytes"`)
-
-	f.startAtVersion(5)
-	f.expectSettings(alice, raiseSecretLimit, http.StatusConflict, 0, "limits.secret_bytes requires", "finalise 6")
 }

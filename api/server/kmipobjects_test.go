@@ -239,7 +239,4 @@ func TestImportOfTheLargestKMIPObject(t *testing.T) {
 	f.mustRun(raiseSecretLimit)
 	f.run(request, withToken(sessionToken(bob)))
 	f.expectResponse(postIncident+`person {"user":"`+bob+`"}`, http.StatusOK, "which this user imported", `"17"`)
-
-	f.startAtVersion(5)
-	f.expectResponse(importKMIPKey, http.StatusConflict, "finalise 6")
 }

@@ -57,8 +57,11 @@ func (s *Server) createSecretStore(x *exchange, in *wire.CreateSecretStoreReques
 	default:
 		return codec.InvalidField("kv_version", "must be 1 or 2")
 	}
-	hides := func(mount string) bool { // released versions accept the store "team" beside the mount "team/transit"
-		return mount == want.Name || want.NeedsVersion5() && entity.MountsOverlap(mount, want.Name)
+
+	// A KV version 2 store such as "team" may exist beside the mount "team/transit".
+	mayOverlap := !want.Unversioned && !strings.Contains(want.Name, "/")
+	hides := func(mount string) bool {
+		return mount == want.Name || !mayOverlap && entity.MountsOverlap(mount, want.Name)
 	}
 	if v := s.vault.Load(); v != nil && slices.ContainsFunc(v.TransitMounts, hides) {
 		return codec.InvalidField("name", "is reserved for a transit mount, which would hide the store; choose another name")

@@ -286,14 +286,19 @@ func TestDemotionWithoutASessionRevokesJoinCodes(t *testing.T) {
 	}
 }
 
+// Settings that were stored before protocol version 6 have no origins.
 func TestAnEarlierProviderKeepsWorking(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.startAtVersion(5)
 	f.expectSettings(alice, acmeProvider(""), http.StatusOK, 1)
+	stored := *f.State.View().ClusterSettings()
+	stored.Revision++
+	stored.Origins = nil
+	f.Apply(command.SetClusterSettings{Settings: stored})
+
 	f.addAcme()
-	f.expectSettings(alice, acmeProvider(`,"ca":"b"`), http.StatusForbidden, 1, "finalise 6")
-	f.expectSettings(acmeOwner, "GET /api/v1/settings", http.StatusOK, 1, `"providers":["side/`)
+	f.expectSettings(alice, acmeProvider(`,"ca":"b"`), http.StatusForbidden, 2, "allow-provider")
+	f.expectSettings(acmeOwner, "GET /api/v1/settings", http.StatusOK, 2, `"providers":["side/`)
 	if origins := f.State.View().ClusterSettings().Origins; origins != nil || !f.entersAcme("robin") {
 		t.Errorf("got the origins %v, want none and a working provider", origins)
 	}

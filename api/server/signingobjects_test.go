@@ -243,21 +243,6 @@ func TestApplicationLeavesOtherKeysAlone(t *testing.T) {
 	f.expectAs(f.token, relabel, http.StatusConflict, "the key stopped")
 }
 
-func TestSigningObjectsNeedVersion6(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	f.startAtVersion(5)
-	f.mustRun(`POST /api/v1/contexts {"name":"user-pii"}`,
-		`POST /api/v1/keys {"name":"invoices","context":"user-pii","algorithm":"Ed25519"}`)
-	for _, request := range []string{
-		`POST /api/v1/keys/invoices/certificates {"pem":"` + f.chainFor("invoices", 1) + `"}`,
-		"POST /api/v1/key-versions/<.key_id>/withdraw",
-		`POST /api/v1/applications {"name":"signer","grants":[],"signing_grants":[{"context":"user-pii"}]}`,
-	} {
-		f.expectResponse(request, http.StatusConflict, "version 6")
-	}
-}
-
 func TestMinEncryptionVersionStopsACertifiedVersion(t *testing.T) {
 	t.Parallel()
 	f := newSigningFixture(t)

@@ -94,31 +94,23 @@ func TestGeneratedKeyIsDeletedWithoutItsSuccessor(t *testing.T) {
 
 func TestGeneratedKeyOfAnEarlierReleaseSurvivesRotation(t *testing.T) {
 	t.Parallel()
-	for _, version := range []uint32{6, 7} {
-		f := newFixture(t)
-		key := f.generateSigningKey()
-		create := command.CreateKey{NamedKey: *f.tenant().NamedKey(key.Key), Version: *f.tenant().Version(key.KeyID)}
-		create.NamedKey.Stamps = stamp.Set{}
-		create.Version.Stamps = stamp.Set{}
-		create.Version.Certified = false
+	f := newFixture(t)
+	key := f.generateSigningKey()
+	create := command.CreateKey{NamedKey: *f.tenant().NamedKey(key.Key), Version: *f.tenant().Version(key.KeyID)}
+	create.NamedKey.Stamps = stamp.Set{}
+	create.Version.Stamps = stamp.Set{}
+	create.Version.Certified = false
 
-		f.startAtVersion(version)
-		f.mustRun(`POST /api/v1/contexts {"name":"user-pii"}`)
-		f.Apply(create)
-		f.expectResponse("GET <first>", http.StatusOK, `"certified":true`)
-		f.expectAs(sessionToken(alice), "GET <generated>", http.StatusOK, `"certified":true`)
+	f.resetState(command.LatestVersion())
+	f.mustRun(`POST /api/v1/contexts {"name":"user-pii"}`)
+	f.Apply(create)
+	f.expectResponse("GET <first>", http.StatusOK, `"certified":true`)
+	f.expectAs(sessionToken(alice), "GET <generated>", http.StatusOK, `"certified":true`)
 
-		if version == 6 {
-			f.mustRun("POST <first>/suspend")
-			f.expectResponse("POST <generated>/rotate", http.StatusConflict, "version 7")
-			f.mustRun("POST <first>/resume")
-		}
-
-		f.mustRun("POST <generated>/rotate")
-		certified := f.State.View().CertifiedVersions()
-		if len(certified) != 1 || certified[0].ID != key.KeyID {
-			t.Errorf("protocol version %d: want only the generated version to be certified", version)
-		}
+	f.mustRun("POST <generated>/rotate")
+	certified := f.State.View().CertifiedVersions()
+	if len(certified) != 1 || certified[0].ID != key.KeyID {
+		t.Error("want only the generated version to be certified")
 	}
 }
 

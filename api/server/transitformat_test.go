@@ -49,8 +49,7 @@ func TestTransitKeyInTheNativeAPI(t *testing.T) {
 	}
 }
 
-// An older client omits forbid_transit_format, which must not reset it.
-func TestForbidTransitFormatSurvivesOlderClients(t *testing.T) {
+func TestOmittedForbidTransitFormatIsKept(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	read := func() wire.Settings {

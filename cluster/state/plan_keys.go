@@ -303,7 +303,7 @@ func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 		next.Consistency = backup.Consistency
 		next.ClientKeySeconds = backup.ClientKeySeconds
 	} else {
-		next.NarrowAlgorithmPolicy(backup, p.result.Cluster())
+		next.NarrowAlgorithmPolicy(backup)
 		next.Status = stricterStatus(next.Status, backup.Status)
 		next.SelfService = next.SelfService && backup.SelfService
 		next.Consistency = max(next.Consistency, backup.Consistency)

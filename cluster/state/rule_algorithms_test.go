@@ -26,15 +26,13 @@ func TestShortAESKeysNeedVersion6(t *testing.T) {
 	}
 }
 
-func TestNarrowedPolicyListsOnlyAlgorithmsOfTheProtocolVersion(t *testing.T) {
-	for version, want := range map[uint32][]algs.Name{
-		5: {algs.AES256CBC}, 6: {algs.AES128CBC, algs.AES192CBC, algs.AES256CBC},
-	} {
-		c := entity.Context{Algorithm: algs.AES128GCM, Modes: []string{"cbc", "ctr"}}
-		c.NarrowAlgorithmPolicy(&entity.Context{Modes: []string{"cbc"}}, &entity.Cluster{CommandVersion: version})
-		if !slices.Equal(c.Allowed, want) {
-			t.Errorf("version %d: got %v, want %v", version, c.Allowed, want)
-		}
+func TestNarrowedPolicyListsTheCommonAlgorithms(t *testing.T) {
+	c := entity.Context{Algorithm: algs.AES128GCM, Modes: []string{"cbc", "ctr"}}
+	c.NarrowAlgorithmPolicy(&entity.Context{Modes: []string{"cbc"}})
+
+	want := []algs.Name{algs.AES128CBC, algs.AES192CBC, algs.AES256CBC}
+	if !slices.Equal(c.Allowed, want) {
+		t.Errorf("got %v, want %v", c.Allowed, want)
 	}
 }
 

@@ -20,8 +20,6 @@ type ApplicationWrite struct {
 	// such write per target at a time, and calls Build again after a conflict with a write on another node. Build must
 	// return an error for a conflict that a retry cannot resolve.
 	Rebuild bool
-
-	versions int // the number of key versions that the latest command creates
 }
 
 var errTargetBusy = fault.New(fault.Unavailable, "engine.change",
@@ -53,12 +51,12 @@ func (b *Base) ChangeAsApplication(ctx context.Context, c *Call, r *audit.Record
 	if err := b.RecordStart(c, r); err != nil {
 		return err
 	}
-	err = b.commitVersions(ctx, c, cmd, w.versions)
+	err = b.Commit(ctx, c, cmd)
 	for rebuilt := 0; rebuilt < maxRebuilds && w.Rebuild && lostRace(err); rebuilt++ {
 		if cmd, err = b.buildForApplication(c, &w); err != nil || cmd == nil {
 			break
 		}
-		err = b.commitVersions(ctx, c, cmd, w.versions)
+		err = b.Commit(ctx, c, cmd)
 	}
 	return b.Finish(c, r, err)
 }
@@ -82,8 +80,7 @@ func (b *Base) buildForApplication(c *Call, w *ApplicationWrite) (command.Comman
 	if err := b.CheckImplicit(implicitNames(tenant, cmd)...); err != nil {
 		return nil, err
 	}
-	w.versions = command.AddedVersions(cmd)
-	if err := b.CheckVersionQuota(c.Subject, w.versions); err != nil {
+	if err := b.CheckVersionQuota(c.Subject, command.AddedVersions(cmd)); err != nil {
 		return nil, err
 	}
 	encoded, err := command.Encode(cmd)

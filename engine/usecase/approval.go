@@ -30,7 +30,7 @@ func (b *Base) ChangeWithApproval(
 ) (*entity.Approval, error) {
 	var waiting *entity.Approval
 	err := b.ChangeAs(ctx, c, r, action, func(user *entity.User) (command.Command, error) {
-		if err := b.CheckReason(about.Reason); err != nil {
+		if err := CheckReason(about.Reason); err != nil {
 			return nil, err
 		}
 		cmd, err := build(user)

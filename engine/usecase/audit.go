@@ -47,7 +47,7 @@ func (b *Base) Record(call *Call, record *audit.Record) error {
 	}()
 	b.redactRecord(call, record)
 
-	if call.UserAgent != "" && b.Since3() { // older releases cannot open an audit log with this field
+	if call.UserAgent != "" {
 		record.UserAgent = b.userAgents.redact(call.UserAgent)
 	}
 	record.Reserve = b.reserveFor(call, record)

@@ -59,14 +59,12 @@ func (b *Base) change(
 		defer done()
 	}
 	rotates := false
-	versions := 0
 	buildGuarded := func() (command.Command, error) {
 		cmd, err := build(user)
 		if err != nil {
 			return nil, err
 		}
 		rotates = isRotation(cmd)
-		versions = command.AddedVersions(cmd)
 		return b.GuardCommand(c.Subject, user, cmd)
 	}
 	cmd, err := buildGuarded()
@@ -76,10 +74,10 @@ func (b *Base) change(
 	if err := b.RecordStart(c, r); err != nil {
 		return err
 	}
-	err = b.commitVersions(ctx, c, cmd, versions)
+	err = b.Commit(ctx, c, cmd)
 	for rebuilt := 0; rebuilt < maxRebuilds && rotates && user != nil && lostRace(err); rebuilt++ {
 		if cmd, err = buildGuarded(); err == nil {
-			err = b.commitVersions(ctx, c, cmd, versions)
+			err = b.Commit(ctx, c, cmd)
 		}
 	}
 	return b.Finish(c, r, err)
@@ -140,20 +138,13 @@ func (b *Base) CommitRecorded(ctx context.Context, c *Call, r *audit.Record, cmd
 	return b.Finish(c, r, b.Commit(ctx, c, cmd))
 }
 
-// CommitAs is like CommitRecorded for an administrative command that is not yet guarded. Use it if the command creates
-// key versions, so that concurrent writes cannot exceed their quota.
+// CommitAs is like CommitRecorded for an administrative command that is not yet guarded.
 func (b *Base) CommitAs(ctx context.Context, c *Call, r *audit.Record, user *entity.User, cmd command.Command) error {
 	guarded, err := b.GuardCommand(c.Subject, user, cmd)
 	if err != nil {
 		return b.Finish(c, r, err)
 	}
-
-	if err := b.RecordStart(c, r); err != nil {
-		return err
-	}
-
-	err = b.commitVersions(ctx, c, guarded, command.AddedVersions(cmd))
-	return b.Finish(c, r, err)
+	return b.CommitRecorded(ctx, c, r, guarded)
 }
 
 // ChangeResource is like Change, but creates the audit record itself, with the given resource name.

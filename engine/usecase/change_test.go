@@ -37,10 +37,10 @@ func TestChangeAllKeepsTheBuildersError(t *testing.T) {
 	store := &countingStore{}
 	b := New(store, emptyLog{}, slog.New(slog.DiscardHandler), time.Now, "")
 	c := &Call{Subject: &rbac.Subject{Kind: rbac.KindAppliance}}
-	r := c.Begin(rbac.RecoverAccess)
+	r := c.Begin(rbac.CreateTenant)
 	want := fault.New(fault.Conflict, "test", "the list is incomplete")
-	err := b.ChangeAll(t.Context(), c, &r, rbac.RecoverAccess, func(*entity.User) ([]command.Command, error) {
-		return []command.Command{command.FinalizeVersion{Version: 3}}, want
+	err := b.ChangeAll(t.Context(), c, &r, rbac.CreateTenant, func(*entity.User) ([]command.Command, error) {
+		return []command.Command{command.CreateTenant{}}, want
 	})
 	if !errors.Is(err, want) || store.proposed != 0 {
 		t.Errorf("got %v after %d commands, want the builder's error and no command", err, store.proposed)

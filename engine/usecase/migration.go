@@ -32,8 +32,8 @@ const opImport = "engine.import"
 // HasSource reports whether the import names its source.
 func (m Migration) HasSource() bool { return m.Source.Mount != "" }
 
-// Check returns an error if a field is invalid, or if the cluster cannot update copies yet.
-func (m Migration) Check(cluster *entity.Cluster) error {
+// Check returns an error if a field is invalid.
+func (m Migration) Check() error {
 	rule := fmt.Sprintf("must be at most %d characters, without control characters", entity.MaxImportSource)
 	needsSource := m.Update || m.Source.Name != ""
 
@@ -46,8 +46,6 @@ func (m Migration) Check(cluster *entity.Cluster) error {
 		return fault.BadField("source", "is required with update or source_name")
 	case m.Adopt && !m.Update:
 		return fault.BadField("adopt", "requires update")
-	case m.Update && !cluster.Since7():
-		return fault.NeedsVersion(opImport, "updating migrated secrets and keys requires", 7)
 	}
 	return nil
 }

@@ -90,7 +90,6 @@ func (b *Base) voidIfPasskeyRequired(session [32]byte, cmd command.Command) bool
 	case command.EndSession:
 		return false
 	}
-	view := b.Store.View()
-	s := view.Session(session)
-	return b.RelyingParty() != "" && view.Cluster().Since3() && s != nil && s.Passkey == ""
+	s := b.Store.View().Session(session)
+	return b.RelyingParty() != "" && s != nil && s.Passkey == ""
 }

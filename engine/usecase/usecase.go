@@ -35,10 +35,8 @@ type Base struct {
 	throttles  throttles
 	work       workQueues
 	rotations  *KeyedLock // serializes user-initiated rotations per context or key
-	pending    pendingVersions
 	background sync.WaitGroup
 	userAgents userAgentCache
-	since3     atomic.Bool // cached result of Since3
 
 	attemptsBeforeDestruction atomic.Uint64
 
@@ -78,12 +76,3 @@ func (b *Base) InBackground(write func()) { b.background.Go(write) }
 
 // WaitBackground waits for the writes started by InBackground.
 func (b *Base) WaitBackground() { b.background.Wait() }
-
-// Since3 reports whether cluster protocol version 3 or later is finalized. Finalization is irreversible, so a true
-// result is cached.
-func (b *Base) Since3() bool {
-	if !b.since3.Load() && b.Store.View().Cluster().Since3() {
-		b.since3.Store(true)
-	}
-	return b.since3.Load()
-}

@@ -91,9 +91,6 @@ func (c *Call) Changed(change audit.Change) {
 func (b *Base) attachChanges(c *Call, r *audit.Record) {
 	e, mutating := c.effects, rbac.Action(r.Action).Mutating()
 	c.effects = nil
-	if !b.Store.View().Cluster().Since4() { // older releases cannot open an audit log with these fields
-		return
-	}
 	if e.unknown {
 		e.index = 0
 	}

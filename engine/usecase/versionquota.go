@@ -13,21 +13,12 @@ import (
 // this check; call it directly only to fail before expensive work. Only administrators and operators may use the last
 // tenth, so that they can always replace a compromised key.
 //
-// From cluster protocol version 7 on, the state machine checks the quota again at apply time. Before that, commitVersions
-// enforces it only among one node's concurrent creations and rotations.
+// The state machine checks the quota again at apply time, so concurrent writes cannot exceed it.
 func (b *Base) CheckVersionQuota(s *rbac.Subject, n int) error {
-	return b.checkVersionQuota(s, n, nil)
-}
-
-// checkVersionQuota also leaves room for the pending versions, which are counted as in pendingVersions.
-func (b *Base) checkVersionQuota(s *rbac.Subject, n int, pending map[string]int) error {
 	if n == 0 || s.Kind == rbac.KindAppliance {
 		return nil
 	}
 	view := b.Store.View()
-	if !view.Cluster().Since5() {
-		return nil
-	}
 	settings := view.ClusterSettings()
 	for _, in := range []struct {
 		scope  entity.QuotaScope
@@ -38,8 +29,7 @@ func (b *Base) checkVersionQuota(s *rbac.Subject, n int, pending map[string]int)
 		if !s.Privileged {
 			limit -= limit / 10
 		}
-		used := view.VersionCount(in.tenant) + pending[in.tenant]*pendingWeight
-		if used+n > limit {
+		if view.VersionCount(in.tenant)+n > limit {
 			return fault.Wrap(fault.Conflict, "engine.version", fmt.Sprintf("the %s has reached its quota of %d key versions; "+
 				"destroyed versions count until their context is deleted, so "+
 				"destroy unused keys and delete their contexts, or ask an operator to raise the cluster setting %s",

@@ -9,7 +9,7 @@ import (
 	"github.com/go-webauthn/webauthn/protocol"
 )
 
-// nonceBytes is the length of a challenge's random part. Up to release 1.4.0, that was the whole challenge.
+// nonceBytes is the length of a challenge's random part.
 const nonceBytes = 32
 
 // newLoginChallenge returns nonce(32) || issuedAt(8). The authenticator signs the challenge, so even an attacker who
@@ -24,17 +24,14 @@ func encodeTime(unixMilli int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(unixMilli)) //nolint:gosec // G115: the bytes are only compared
 }
 
-// checkLoginChallenge rejects a challenge whose issue time differs from the state's, and reports whether it has none.
-func (c *ceremonyState) checkLoginChallenge() (undated bool, err error) {
+// checkLoginChallenge rejects a challenge that lacks the state's issue time.
+func (c *ceremonyState) checkLoginChallenge() error {
 	challenge, err := base64.RawURLEncoding.DecodeString(c.Challenge)
-	switch {
-	case err != nil || len(challenge) < nonceBytes:
-		return false, denied(CauseState)
-	case len(challenge) == nonceBytes:
-		return true, nil
-	case !bytes.Equal(challenge[nonceBytes:], encodeTime(c.IssuedAt)):
-		return false, denied(CauseState)
-	default:
-		return false, nil
+	if err != nil || len(challenge) < nonceBytes {
+		return denied(CauseState)
 	}
+	if !bytes.Equal(challenge[nonceBytes:], encodeTime(c.IssuedAt)) {
+		return denied(CauseState)
+	}
+	return nil
 }

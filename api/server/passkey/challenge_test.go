@@ -16,7 +16,7 @@ const statePurpose = "cryptoserve/1/passkey"
 // stateKey is the key of newSite(t, 'k').
 var stateKey = sensitive.New([]byte(strings.Repeat("k", 32)))
 
-// loginState is the state of a login, as release 1.4.0 reads and writes it.
+// loginState is the encoded state of a login.
 type loginState struct {
 	Challenge string `json:"c"`
 	IssuedAt  int64  `json:"t"`
@@ -57,19 +57,14 @@ func TestRecordedLoginCannotBeRenewed(t *testing.T) {
 	wantCause(t, err, passkey.CauseState)
 }
 
-// A login that release 1.4.0 started is verified, and marked so that the engine can reject it after the upgrade.
-func TestUndatedChallengeIsMarked(t *testing.T) {
+// The response to a challenge without an issue time could be of any age.
+func TestUndatedChallengeIsRejected(t *testing.T) {
 	s := newSite(t, 'k')
 	a := passkeytest.New(t, origin)
-	k := s.make(t, a)
+	s.make(t, a)
 
 	state := loginState{Challenge: strings.Repeat("A", 43), IssuedAt: time.Now().UnixMilli()} // 32 bytes
 	response := a.Show(t, `{"rpId":"keys.example.org","challenge":"`+state.Challenge+`"}`)
-	proof, err := s.FinishAuthentication(state.encrypt(t), []byte(response))
-	if err != nil || !proof.Undated {
-		t.Fatalf("got %+v, %v, want an undated proof", proof, err)
-	}
-	if _, err := proof.Verify(&k); err != nil {
-		t.Error(err)
-	}
+	_, err := s.FinishAuthentication(state.encrypt(t), []byte(response))
+	wantCause(t, err, passkey.CauseState)
 }

@@ -267,8 +267,7 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*use
 		return nil, denied(CauseState)
 	}
 
-	undated, err := ceremony.checkLoginChallenge()
-	if err != nil {
+	if err := ceremony.checkLoginChallenge(); err != nil {
 		return nil, err
 	}
 
@@ -278,9 +277,8 @@ func (p *RelyingParty) FinishAuthentication(state string, response []byte) (*use
 	}
 	proof := &users.PasskeyProof{
 		User: string(parsed.Response.UserHandle), Credential: parsed.RawID, Challenge: sha256.Sum256([]byte(ceremony.Challenge)), RequiredUser: ceremony.User,
-		Synced:  parsed.Response.AuthenticatorData.Flags.HasBackupEligible(),
-		Undated: undated,
-		Verify:  func(k *entity.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
+		Synced: parsed.Response.AuthenticatorData.Flags.HasBackupEligible(),
+		Verify: func(k *entity.Passkey) (uint32, error) { return p.verify(ceremony, parsed, k) },
 	}
 	if proof.User == "" { // the user handle is optional when the ceremony lists allowed credentials
 		proof.User = ceremony.User

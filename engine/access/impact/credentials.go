@@ -17,5 +17,5 @@ func (f *Facts) remainingCredentialEffects(u *entity.User) (effects []Effect) {
 		return nil
 	}
 	return append(effects, volatileEffect("", "To review or revoke these credentials, now or later, run '%s'.",
-		response.FullCommand(u.ID)))
+		credential.FullCommand(u.ID)))
 }

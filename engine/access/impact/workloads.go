@@ -49,7 +49,7 @@ func (f *Facts) bindingEffects(a *entity.Application) []Effect {
 // certificateOnlyEffects describes what an application loses if a rotation leaves it with only a certificate.
 func (f *Facts) certificateOnlyEffects(a *entity.Application) []Effect {
 	bindings := len(f.Tenant.ApplicationBindings(a.ID))
-	if a.CertificateOnly() || bindings+len(a.ClientKeys) == 0 || !f.Cluster.Cluster().Since5() {
+	if a.CertificateOnly() || bindings+len(a.ClientKeys) == 0 {
 		return nil
 	}
 	return []Effect{effect("If you register a certificate and no signing key, this deletes all of the application's " +

@@ -31,7 +31,7 @@ type UserOptions struct {
 // User returns the incident response plan for a user who lost a device or left the organization.
 func User(who *Person, c UserOptions, now int64) *Plan {
 	u := who.User
-	p := who.plan("person", c.Offboard, who.Response.FullCommand("USER"), now)
+	p := who.plan("person", c.Offboard, credential.FullCommand("USER"), now)
 	switch {
 	case !slices.ContainsFunc(who.Tenant.Applications(), who.Response.HoldsApplication):
 	case c.NewOwner != nil:

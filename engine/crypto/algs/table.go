@@ -22,8 +22,8 @@ type Row struct {
 	ReadOnly bool
 	// MaxPlaintext is the longest message in bytes; 0 means that only memory limits it.
 	MaxPlaintext uint64
-	// Since is the cluster protocol version from which the algorithm may be used, or 0. Older nodes do not implement
-	// it. Neither do the readers for which format 3 exists, so such an AEAD has only format 4.
+	// Since is the cluster protocol version that introduced the algorithm, or 0. Only apply rules compare it with the
+	// cluster's. The readers for which format 3 exists do not implement such an AEAD, so it has only format 4.
 	Since uint32
 }
 

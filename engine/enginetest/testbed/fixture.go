@@ -328,11 +328,7 @@ func New(t testing.TB, options ...Option) *Fixture {
 		t.Fatal(err)
 	}
 	w.Tenant = w.NewTenant("first")
-	pii := contexts.ContextSpec{Name: "user-pii"}
-	if w.Store.View().Cluster().Since3() {
-		pii.ClientKeySeconds = 300
-	}
-	w.NewContext(w.Tenant, pii)
+	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "user-pii", ClientKeySeconds: 300})
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "payment-data"})
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "legacy", Format: 3})
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "closed"})

@@ -1,14 +1,11 @@
 package testbed
 
 import (
-	"context"
 	"slices"
 	"time"
 
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
-	"cryptoserve/engine/usecase"
 )
 
 // Settings returns a copy of the tenant's current settings with change applied.
@@ -48,14 +45,3 @@ func (w *Fixture) NoticeOf(code string) *nodes.Notice {
 
 // noticeAge is how long notices are cached at most.
 const noticeAge = time.Minute
-
-// Version2Store creates the cluster at protocol version 2.
-type Version2Store struct{ usecase.Store }
-
-func (l *Version2Store) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if made, ok := c.(command.CreateCluster); ok {
-		made.Cluster.CommandVersion = 2
-		c = made
-	}
-	return l.Store.Propose(ctx, c)
-}

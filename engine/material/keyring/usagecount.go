@@ -173,7 +173,7 @@ func (s *Service) FlushUsage(ctx context.Context) error {
 			return true
 		}
 		if now := u.read(func(n *atomic.Uint64) uint64 { return n.Swap(0) }); now.Protected+now.Processed > 0 {
-			now.MACs = u.macs.Load() && s.store.View().Cluster().Since6()
+			now.MACs = u.macs.Load()
 			usage = append(usage, now)
 		}
 		return true

@@ -112,8 +112,6 @@ func (s *Service) namedSuite(p *Plan, name string) (Suite, error) {
 		return Suite{}, err
 	case row.Name == p.Context.Algorithm:
 		return Suite{row, s.fips.Warnings(row)}, nil
-	case row.Since != 0 && row.Since > s.store.View().Cluster().ProtocolVersion():
-		return Suite{}, fault.NeedsVersion("engine.suite", string(row.Name)+" requires", row.Since)
 	case row.Class == algs.ClassHybrid:
 		return Suite{}, keyref.AlgorithmDisallowed("a hybrid algorithm requires its own key pair; use a context whose " +
 			"algorithm is " + name)
@@ -171,10 +169,6 @@ func (s *Service) streamAlgorithm(p *Plan) (Suite, error) {
 		return Suite{}, keyref.AlgorithmDisallowed("streaming requires ciphertext format 4, but this context uses another format")
 	}
 	if p.DefaultSuite.Row.Class == algs.ClassHybrid {
-		if !s.store.View().Cluster().Since4() { // earlier versions cannot decrypt a hybrid stream
-			return Suite{}, keyref.AlgorithmDisallowed("streaming with a hybrid algorithm requires cluster " +
-				"protocol version 4; " + fault.FinalizeAdvice(4))
-		}
 		return p.DefaultSuite, nil
 	}
 	row, _ := algs.Lookup(algs.AES256GCM)

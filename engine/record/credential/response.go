@@ -130,12 +130,9 @@ func (r *Response) selects(c *Credential) bool {
 // ForUser reports whether the response is for a user.
 func (r *Response) ForUser() bool { return r.user != nil }
 
-// FullCommand returns the command that revokes as much of a user's access as the cluster's protocol version allows.
-func (r *Response) FullCommand(user string) string {
-	if r.cluster.Cluster().Since5() {
-		return "cryptoserve incident person " + user + " --left --revoke-keys"
-	}
-	return "cryptoserve incident person " + user + " --left --revoke-applications"
+// FullCommand returns the command that revokes as much of a user's access as possible.
+func FullCommand(user string) string {
+	return "cryptoserve incident person " + user + " --left --revoke-keys"
 }
 
 // HoldsApplication reports whether the response concerns all credentials of an application, whoever issued them.
@@ -151,6 +148,7 @@ func (r *Response) involves(c *Credential) bool {
 // mayHold reports whether c is a service user's credential that the user issued, possibly through another service user.
 func (r *Response) mayHold(c *Credential) bool {
 	// Before protocol version 5, a service user with too many controllers to record matches users of all tenants.
+	// Apply rules call this, and must replay the log entries of those versions unchanged.
 	if c.Kind != ServiceCredential || c.Tenant != r.user.Tenant && r.cluster.Cluster().Since5() {
 		return false
 	}

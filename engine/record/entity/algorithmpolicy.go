@@ -47,7 +47,8 @@ func (c *Context) AllowsOwnAlgorithm() bool {
 	return ok && (c.Enforcement != EnforceAll || c.AlgorithmViolation(row) == "")
 }
 
-// AlgorithmBeyond returns an algorithm that the context names and that the cluster's protocol version lacks.
+// AlgorithmBeyond returns an algorithm that the context names and that the cluster's protocol version lacks. Apply
+// rules need it to replay old log entries.
 func (c *Context) AlgorithmBeyond(cluster *Cluster) (algs.Row, bool) {
 	for _, name := range append([]algs.Name{c.Algorithm}, c.Allowed...) {
 		if row, _ := algs.Lookup(name); row.Since > cluster.ProtocolVersion() {
@@ -63,9 +64,8 @@ func (c *Context) SetAlgorithmPolicy(o *Context) {
 	c.Allowed, c.Ciphers, c.Modes = o.Allowed, o.Ciphers, o.Modes
 }
 
-// NarrowAlgorithmPolicy restricts the context's algorithm policy to what that of another context also allows. It
-// lists no algorithm that the cluster's protocol version lacks.
-func (c *Context) NarrowAlgorithmPolicy(o *Context, cluster *Cluster) {
+// NarrowAlgorithmPolicy restricts the context's algorithm policy to what that of another context also allows.
+func (c *Context) NarrowAlgorithmPolicy(o *Context) {
 	if c.Enforcement == EnforceNone || o.Enforcement == EnforceAll {
 		c.Enforcement = o.Enforcement
 	}
@@ -75,7 +75,6 @@ func (c *Context) NarrowAlgorithmPolicy(o *Context, cluster *Cluster) {
 	for _, row := range algs.Rows() {
 		switch {
 		case row.Class != algs.ClassAEAD || row.ReadOnly || row.Name == c.Algorithm || c.AlgorithmViolation(row) != "":
-		case row.Since > cluster.ProtocolVersion():
 		case o.AlgorithmViolation(row) == "":
 			both = append(both, row.Name)
 		default:

@@ -169,7 +169,8 @@ const (
 	DescriptionMax        = 256
 )
 
-// TextBytesBefore3 is the maximum size in bytes of a description or message before protocol version 3.
+// TextBytesBefore3 is the maximum size in bytes of a description or message before protocol version 3. Apply rules
+// need it to replay old log entries.
 const TextBytesBefore3 = 256
 
 var (
@@ -186,6 +187,7 @@ func ValidContextName(name string) bool { return contextName.MatchString(name) }
 
 // ValidContextNameBefore4 reports whether name is a valid context name before protocol version 4. As in upstream
 // CryptoServe, that is up to 64 letters, digits, dots, hyphens and underscores, starting with a letter or digit.
+// Apply rules need it to replay old log entries.
 func ValidContextNameBefore4(name string) bool { return contextNameBefore4.MatchString(name) }
 
 // ValidPlainName reports whether name has up to 64 lowercase letters, digits and hyphens and starts with a letter. This

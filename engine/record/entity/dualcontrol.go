@@ -44,7 +44,8 @@ func (p DualControl) seconds(u, o *User) bool {
 	return p.independent(u, o) && o.Recovered(p.At) == 0
 }
 
-// Enabled reports whether any rule applies.
+// Enabled reports whether any rule applies. Apply rules call it, so it checks the version for the replay of old
+// log entries.
 func (p DualControl) Enabled() bool {
 	return p.Recorded() || p.Cluster != nil && p.Cluster.TwoPeople && p.Cluster.Since3()
 }
@@ -83,6 +84,7 @@ func (p DualControl) Satisfied(initiator, approver *User) bool {
 	if p.Recorded() {
 		return p.satisfiedByApprovers(initiator, approver)
 	}
+	// Apply rules call this, and must replay the log entries of earlier versions unchanged.
 	counts := func(u *User) bool { return u != nil && (u.Active() || !p.Cluster.Since5()) }
 	if approver.Service || !counts(approver) {
 		return false

@@ -48,5 +48,6 @@ func SplitSecretName(name string, find func(store string) *SecretStore) (store, 
 	return store, path
 }
 
-// NeedsVersion5 reports whether the store can exist only from cluster protocol version 5.
+// NeedsVersion5 reports whether the store can exist only from cluster protocol version 5. Apply rules need it to replay
+// old log entries.
 func (s *SecretStore) NeedsVersion5() bool { return s.Unversioned || strings.Contains(s.Name, "/") }

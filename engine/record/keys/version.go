@@ -108,7 +108,7 @@ func (v *Version) CreatedIn() string { return cmp.Or(v.FormerContext, v.Context)
 const HMACKeyBytes = 32
 
 // NeedsVersion4 reports whether the version uses a transit feature or an algorithm that cluster protocol version 4
-// introduced.
+// introduced. Apply rules need it to replay old log entries.
 func (v *Version) NeedsVersion4() bool {
 	return v.TransitFormat || v.WithHMACKey || AlgorithmNeedsVersion4(v.Algorithm)
 }

@@ -84,12 +84,12 @@ type ApplicationSpec struct {
 	Environment string
 	Description string
 	Grants      []entity.Grant
-	// PrefixGrants and SecretGrants require an administrator and cluster protocol version 4.
+	// PrefixGrants, SecretGrants and SigningGrants require an administrator.
 	PrefixGrants  []entity.PrefixGrant
 	SecretGrants  []entity.SecretGrant
-	SigningGrants []entity.SigningGrant // likewise, with version 6
+	SigningGrants []entity.SigningGrant
 	Key           ApplicationKey
-	// ClientKey, if not nil, is registered with the application. It is ignored before cluster protocol version 4.
+	// ClientKey, if not nil, is registered with the application.
 	ClientKey *ClientKeySpec
 	// Keyless creates the application without any key, for workloads that authenticate through a binding.
 	Keyless bool
@@ -326,9 +326,10 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 		if checkGrants(s.store.View().Tenant(app.Tenant).Context, user, change.Grants, change.Before) != nil {
 			return nil, errGrantsChanged
 		}
-		if s.store.View().Cluster().Since5() { // the check below must still hold when the command is applied
-			cmd.TeamBefore, cmd.PatternsBefore = &app.Team, &current
-		}
+
+		// The check below must still hold when the command is applied.
+		cmd.TeamBefore = &app.Team
+		cmd.PatternsBefore = &current
 		return cmd, checkPolicyInputs(s.store.View().Tenant(app.Tenant), user, app, &next)
 	})
 	if err != nil {

@@ -61,7 +61,7 @@ func (s *Service) CreateBinding(
 		}}
 		created.Record.Role = requiredRole(s.store.View().Tenant(app.Tenant), app, *created.Record, spec.RoleRequired)
 		r.Resource = created.auditResource()
-		if err := s.checkLoginOptions(user, created.Record); err != nil {
+		if err := checkLoginLifetime(user, spec.Lifetime); err != nil {
 			return nil, err
 		}
 		return command.CreateBinding{Binding: *created.Record}, nil
@@ -87,19 +87,12 @@ func requiredRole(tenant usecase.TenantView, app *entity.Application, b entity.W
 	return app.Name
 }
 
-// checkLoginOptions checks that the user and the cluster allow a binding's role and lifetime. A nil user stands for the
-// appliance itself.
-func (s *Service) checkLoginOptions(user *entity.User, b *entity.WorkloadBinding) error {
-	switch {
-	case b.Lifetime.ExceedsDefault() && user != nil && !user.Administers():
+// checkLoginLifetime checks that the user may give a binding's tokens this lifetime. A nil user stands for the appliance
+// itself.
+func checkLoginLifetime(user *entity.User, lifetime entity.LoginLifetime) error {
+	if lifetime.ExceedsDefault() && user != nil && !user.Administers() {
 		return fault.New(fault.Forbidden, "engine.binding", "only administrators may set a TTL above 1 hour, a "+
 			"maximum TTL above 24 hours or periodic tokens; ask an administrator")
-	case s.store.View().Cluster().Since6():
-	case b.Role != "":
-		return fault.NeedsVersion("engine.binding", "a binding that overlaps another or needs a role requires", 6,
-			"narrow the subject")
-	case b.Lifetime != entity.LoginLifetime{}:
-		return fault.NeedsVersion("engine.binding", "a binding's token lifetime requires", 6)
 	}
 	return nil
 }

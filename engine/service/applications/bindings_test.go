@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
@@ -31,17 +30,4 @@ func TestBindingOptionsAreGuarded(t *testing.T) {
 	w.must(testbed.ErrorOf(w.Engine.Applications.CreateBinding(ctx, testbed.CallOf(developer), app.ID, entity.BindingSpec{
 		Issuer: "ci", Subject: "job:3", Lifetime: entity.LoginLifetime{TTLSeconds: 3600, MaxTTLSeconds: 86400},
 	})))
-
-	earlier, err := engine.New(engine.Config{HSM: w.HSM, Store: testbed.Version3Store{SpyStore: w.Store}, AuditLog: w.Audit, Now: w.Now})
-	w.must(err)
-	defer earlier.Close()
-	for _, spec := range []entity.BindingSpec{
-		{Issuer: "ci", Subject: "job:*"}, {Issuer: "ci", Subject: "other", Lifetime: entity.LoginLifetime{TTLSeconds: 1}},
-	} {
-		_, err := earlier.Applications.CreateBinding(ctx, testbed.CallOf(w.owner), w.App.ID, spec)
-		testbed.WantError(t, err, fault.Conflict, "cluster finalise 6")
-	}
-	issuer.Name, issuer.Keys.Static = "second", []entity.IssuerKey{{PublicKey: []byte{2}}}
-	_, err = earlier.Applications.CreateIssuer(ctx, testbed.CallOf(w.owner), issuer)
-	testbed.WantError(t, err, fault.Conflict, "cluster finalise 6")
 }

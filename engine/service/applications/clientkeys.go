@@ -41,10 +41,10 @@ func (s *ClientKeySpec) Check() error {
 	return entity.CheckText("client_key.name", s.Name, entity.ClientKeyNameMax)
 }
 
-// NewClientKey returns the record for a validated spec. It returns nil if spec is nil or if the cluster cannot store
-// client keys yet. A nil user stands for the appliance itself.
+// NewClientKey returns the record for a validated spec. It returns nil if spec is nil. A nil user stands for the
+// appliance itself.
 func (s *Service) NewClientKey(user *entity.User, spec *ClientKeySpec) *entity.ClientKey {
-	if spec == nil || !s.store.View().Cluster().Since4() {
+	if spec == nil {
 		return nil
 	}
 	k := &entity.ClientKey{
@@ -83,9 +83,6 @@ func (s *Service) AddClientKey(
 			return nil, err
 		}
 		key := s.NewClientKey(user, &spec)
-		if key == nil {
-			return nil, fault.NeedsVersion("engine.clientkey", "client keys require", 4)
-		}
 		// The response has tokens that are tied to the key. If they were tied to another user's key, an incident
 		// response for the caller would not revoke them.
 		if existing := app.ClientKey(key.ID); existing != nil && existing.CreatedBy != key.CreatedBy {

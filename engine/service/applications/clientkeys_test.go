@@ -140,25 +140,3 @@ func TestClientKeyLimit(t *testing.T) {
 		t.Errorf("registration added key %s beyond the limit", id)
 	}
 }
-
-// Before version 4, requests that offer a client key succeed without it, and adding a key alone fails.
-func TestClientKeysRequireVersion4(t *testing.T) {
-	t.Parallel()
-	a := testbed.NewAppFixture(t)
-	earlier, err := engine.New(engine.Config{HSM: a.HSM, Store: testbed.Version3Store{SpyStore: a.Store}, AuditLog: a.Audit, Now: a.Now})
-	a.Check(err)
-	defer earlier.Close()
-	ctx, key := t.Context(), testbed.NewClientKeySpec(1)
-	_, err = earlier.Applications.AddClientKey(ctx, testbed.CallOf(a.Developer), a.Mine.ID, *key)
-	testbed.WantError(t, err, fault.Conflict, "cluster finalise")
-	a.Check(testbed.ErrorOf(earlier.Applications.CreateApplication(ctx, testbed.CallOf(a.Developer), applications.ApplicationSpec{Name: "new", ClientKey: key})))
-	a.Check(testbed.ErrorOf(earlier.Authn.RotateTokens(ctx, testbed.CallOf(a.Developer), a.Mine.ID, authn.Rotation{ClientKey: key})))
-	for range 2 { // the second registration finds the application
-		a.Check(testbed.ErrorOf(earlier.Applications.RegisterApplication(ctx, testbed.CallOf(a.Developer), applications.RegisterSpec{Name: "job", ClientKey: key})))
-	}
-	for _, app := range a.Store.View().Tenant(a.Tenant).Applications() {
-		if app.ClientKeysAdded != 0 {
-			t.Errorf("application %s has a client key", app.Name)
-		}
-	}
-}

@@ -8,7 +8,6 @@ import (
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/service/contexts"
@@ -122,18 +121,4 @@ func TestDefaultContextIsNotCreated(t *testing.T) {
 	_, err := w.Engine.NamedKeys.CreateKey(t.Context(), w.Owner(), namedkeys.KeySpec{Name: "default", Context: "signing", Algorithm: "Ed25519"})
 	w.Check(err)
 	wantRegistrationError(w, fault.NotFound)
-}
-
-func TestNoDefaultPendingBeforeVersion5(t *testing.T) {
-	t.Parallel()
-	n := enginetest.Open(t, enginetest.Snapshot{})
-	n.Apply(command.CreateCluster{Cluster: entity.Cluster{
-		ID: enginetest.ClusterID, MasterKCV: n.Peers.KeyCheckValues().Master, CACertificate: []byte("CA"),
-		CAKey: []byte("CA key"), CommandVersion: 4,
-	}})
-	tenant, _, err := n.Engine.Tenants.CreateTenant(t.Context(), n.Engine.Admission.ApplianceCall("test", ""), "acme", tenants.OwnerInvitation{Hash: testbed.RandomHash()})
-	n.Check(err)
-	if tenant.DefaultPending {
-		t.Errorf("got tenant %+v, want DefaultPending cleared", tenant)
-	}
 }

@@ -85,12 +85,6 @@ func (s *Service) CreateIssuer(
 		if err := cmp.Or(spec.check(), s.checkIssuerKeys(spec.Keys.Static)); err != nil {
 			return nil, err
 		}
-		view := s.store.View()
-		others := view.IssuersFor(spec.Issuer, spec.Audience)
-		if len(others) > 0 && others[0].Tenant == c.Subject.Tenant && others[0].Name != spec.Name && !view.Cluster().Since6() {
-			return nil, fault.NeedsVersion("engine.issuer", "two issuers with the same audience require", 6,
-				"choose another audience")
-		}
 		r.Resource += " (" + spec.Issuer + " for " + spec.Audience + ")"
 		now := s.now().UnixMilli()
 		issuer = entity.WorkloadIssuer{

@@ -21,8 +21,7 @@ import (
 const opKMIP = "engine.kmip-client"
 
 var (
-	errKMIPNeedsVersion4 = fault.NeedsVersion(opKMIP, "KMIP clients require", 4)
-	errStoreNeedsOwner   = fault.New(fault.Forbidden, opKMIP, "only an owner may create a KMIP store; ask an owner "+
+	errStoreNeedsOwner = fault.New(fault.Forbidden, opKMIP, "only an owner may create a KMIP store; ask an owner "+
 		"to enroll the client, or join an existing store")
 	errNotKMIPClient = fault.New(fault.Conflict, opKMIP, "the application is not a KMIP client; change its "+
 		"credentials with 'cryptoserve app rotate APPLICATION'")
@@ -180,13 +179,11 @@ func (s *Service) EnrollKMIPClient(ctx context.Context, c *usecase.Call, in KMIP
 		if err := cmp.Or(spec.check(), in.check()); err != nil {
 			return nil, err
 		}
-		view := s.store.View()
-		switch {
-		case in.Own == nil && len(in.CSR) == 0:
+		if in.Own == nil && len(in.CSR) == 0 {
 			return nil, fault.BadField("csr", "is required unless client_certificate is set")
-		case !view.Cluster().Since4():
-			return nil, errKMIPNeedsVersion4
 		}
+
+		view := s.store.View()
 		tenant := view.Tenant(c.Subject.Tenant)
 		app := s.newApplication(c.Subject.Tenant, user, &spec)
 		if len(tenant.ApplicationsNamed(app.Name)) > 0 {
@@ -297,7 +294,7 @@ func (s *Service) RenewKMIPClient(ctx context.Context, c *usecase.Call, id strin
 		next.ClientKeys = nil
 		return command.SetApplicationKey{
 			Tenant: app.Tenant, Application: app.ID, KeyID: next.KeyID, Certificate: key,
-			KMIPCertificate: next.KMIPCertificate, Unproved: unproved, By: s.IssuerID(user),
+			KMIPCertificate: next.KMIPCertificate, Unproved: unproved, By: IssuerID(user),
 		}, nil
 	})
 	if err != nil {

@@ -16,8 +16,6 @@ import (
 var errPatternsNeedAdmin = fault.New(fault.Forbidden, "engine.application",
 	"only administrators may add, change or remove prefix, secret and signing grants; ask an administrator")
 
-var errPatternsNeedVersion4 = fault.NeedsVersion("engine.application", "prefix grants and secret grants require", 4)
-
 var errGrantsChanged = fault.New(fault.Conflict, "engine.application",
 	"the application's grants have changed since you read them; read them again and retry")
 
@@ -30,10 +28,6 @@ func (s *Service) checkPatternGrants(subject *rbac.Subject, user *entity.User, n
 		return nil
 	case user != nil && !user.Administers():
 		return errPatternsNeedAdmin
-	case !s.store.View().Cluster().Since4():
-		return errPatternsNeedVersion4
-	case len(next.Signing) > 0 && !s.store.View().Cluster().Since6():
-		return fault.NeedsVersion("engine.application", "signing grants require", 6)
 	}
 	tenant := s.store.View().Tenant(subject.Tenant)
 	for i, g := range next.Secrets {

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest/testbed"
@@ -144,11 +143,6 @@ func TestOnlyAdministratorsChangePatternGrants(t *testing.T) {
 	w.must(err)
 	grant := applications.ApplicationChange{PrefixGrants: &prefixes, SecretGrants: &paths}
 	testbed.WantError(t, w.change(developer, grant), fault.Forbidden, "only administrators")
-
-	earlier, err := engine.New(engine.Config{HSM: w.HSM, Store: testbed.Version3Store{SpyStore: w.Store}, AuditLog: w.Audit, Now: w.Now})
-	w.must(err)
-	defer earlier.Close()
-	testbed.WantError(t, testbed.ErrorOf(earlier.Applications.ChangeApplication(ctx, testbed.CallOf(w.owner), w.App.ID, grant)), fault.Conflict, "cluster finalise")
 
 	// The creator can still edit the application, whether the request repeats the grants or does not know them.
 	w.must(w.change(w.owner, grant))

@@ -23,8 +23,8 @@ type RegisterSpec struct {
 	Environment string   // empty means "development"
 	Contexts    []string // if empty, only the context "default"
 	Description string
-	// ClientKey, if not nil, is added to the application. It is ignored before cluster protocol version 4, and if the
-	// application has the maximum number of client keys, so that the client can still start with a refresh token.
+	// ClientKey, if not nil, is added to the application. It is ignored if the application has the maximum number of
+	// client keys, so that the client can still start with a refresh token.
 	ClientKey *ClientKeySpec
 	// Explicit is set if the user asked for the registration, which may then undo a revocation or deletion.
 	// It is not a permission: the user can always issue credentials for their own application.

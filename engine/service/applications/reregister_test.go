@@ -12,9 +12,9 @@ import (
 	"cryptoserve/engine/service/applications"
 )
 
-func TestRegisterKeepsVersion4Revocation(t *testing.T) {
+func TestNewClientKeyAllowsRegistrationAfterRevocation(t *testing.T) {
 	t.Parallel()
-	k, ctx := testbed.NewVersion4Fixture(t), t.Context()
+	k, ctx := testbed.New(t), t.Context()
 	k.SelfService("open")
 	developer := k.NewUserSubject(k.Tenant, "de", entity.Developer)
 	spec := applications.RegisterSpec{Name: "job", Contexts: []string{"open"}}

@@ -7,17 +7,13 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// IssuerID returns the value that records a user as the issuer of a credential, or "" if the cluster cannot store it yet.
-// A nil user stands for the appliance itself.
-func (s *Service) IssuerID(user *entity.User) string {
-	switch {
-	case !s.store.View().Cluster().Since5():
-		return ""
-	case user == nil:
+// IssuerID returns the value that records a user as the issuer of a credential. A nil user stands for the appliance
+// itself.
+func IssuerID(user *entity.User) string {
+	if user == nil {
 		return entity.ByAppliance
-	default:
-		return user.ID
 	}
+	return user.ID
 }
 
 // ApplicationKey holds self-managed credentials: a 32-byte Ed25519 public key that verifies the application's tokens,

@@ -73,7 +73,7 @@ func (s *Service) SetAuditHold(ctx context.Context, c *usecase.Call, spec *HoldS
 		if entity.LooksLikeID(spec.Name) {
 			return nil, usecase.ErrNameIsID
 		}
-		if err := s.base.CheckReason(spec.Reason); err != nil {
+		if err := usecase.CheckReason(spec.Reason); err != nil {
 			return nil, err
 		}
 		h.By = user.ID

@@ -17,8 +17,6 @@ import (
 const childTokenLifetime = 32 * 24 * time.Hour
 
 var (
-	errChildNeedsVersion5 = fault.NeedsVersion("engine.token", "child tokens require", 5,
-		"set skip_child_token in Terraform")
 	errParentNotOpaque = fault.New(fault.Malformed, "engine.token", "a JWT cannot have child tokens; log in, use a token "+
 		"from 'cryptoserve app token create', or set skip_child_token in Terraform")
 	errChildTooDeep = fault.New(fault.Malformed, "engine.token", fmt.Sprintf("child tokens can be nested at most %d "+
@@ -73,8 +71,6 @@ func (s *Service) CreateChildToken(ctx context.Context, c *usecase.Call, spec Ch
 	case err != nil:
 	case !c.Subject.Opaque:
 		err = errParentNotOpaque
-	case !s.store.View().Cluster().Since5():
-		err = errChildNeedsVersion5
 	case len(parent.Token.Ancestors()) >= entity.ChildTokenDepthMax:
 		err = errChildTooDeep
 	default:

@@ -22,11 +22,6 @@ import (
 // client that still presents it.
 const expiredTokenRetention = time.Hour
 
-var errTokensNeedVersion4 = fault.NeedsVersion("engine.token", "opaque tokens require", 4)
-
-// A node of an earlier release would store a short token's hash, but reject the token as malformed.
-var errShortTokensNeedVersion7 = fault.NeedsVersion("engine.token", "short tokens require", 7, "issue a regular token")
-
 // OpaqueTokenSpec describes a token or secret ID that a user issues.
 type OpaqueTokenSpec struct {
 	Hash     [32]byte // SHA-256 hash of the token
@@ -81,12 +76,6 @@ func (s *Service) IssueOpaqueToken(
 		}
 		if err := spec.check(); err != nil {
 			return nil, err
-		}
-		if !s.store.View().Cluster().Since4() {
-			return nil, errTokensNeedVersion4
-		}
-		if spec.Short && !s.store.View().Cluster().Since7() {
-			return nil, errShortTokensNeedVersion7
 		}
 
 		wall := s.now().UnixMilli()

@@ -64,9 +64,6 @@ func (s *Service) LoginForToken(ctx context.Context, c *usecase.Call, in TokenLo
 	}
 	r.Tenant, r.Subject = subject.Tenant, subject.ID // a workload's binding may have changed during the wait
 
-	if !s.store.View().Cluster().Since4() {
-		return OwnToken{}, s.base.Finish(c, &r, errTokensNeedVersion4)
-	}
 	now := s.now()
 	ttl, notAfter := s.loginLifetime(subject, now)
 	t := newToken(app, in.Hash, now.UnixMilli(), ttl.Milliseconds(), notAfter)

@@ -51,7 +51,7 @@ func (s *Service) StartRefresh(ctx context.Context, c *usecase.Call, family enti
 		if at := usecase.ReplacementDate(app, family.CreatedAt); at < family.ExpiresAt {
 			family.CreatedAt = at
 		}
-		family.IssuedBy = s.applications.IssuerID(user)
+		family.IssuedBy = applications.IssuerID(user)
 		return command.CreateRefresh{Family: family}, nil
 	})
 }
@@ -178,9 +178,7 @@ func (s *Service) RevokeToken(ctx context.Context, c *usecase.Call, what Revocat
 			c.SkipLease()
 			return s.base.Finish(c, &r, nil)
 		}
-		if view.Cluster().Since4() {
-			return s.base.CommitRecorded(ctx, c, &r, command.RevokeOpaqueToken{Hash: what.Opaque})
-		}
+		return s.base.CommitRecorded(ctx, c, &r, command.RevokeOpaqueToken{Hash: what.Opaque})
 	}
 	if session := view.Session(what.Session); session != nil {
 		r.Tenant, r.Subject, r.Kind = session.Tenant, session.User, rbac.KindUser.String()
@@ -247,7 +245,7 @@ func (s *Service) ApplicationTokens(_ context.Context, c *usecase.Call, id strin
 type Rotation struct {
 	// Key is the replacement for a key or certificate that the application manages itself.
 	Key applications.ApplicationKey
-	// ClientKey, if not nil, is registered in the same write. It is ignored before cluster protocol version 4.
+	// ClientKey, if not nil, is registered in the same write.
 	ClientKey *applications.ClientKeySpec
 	// KeepClientKeys leaves the existing client keys and opaque tokens valid, so that clients can switch gradually.
 	KeepClientKeys bool
@@ -288,13 +286,13 @@ func (s *Service) RotateTokens(
 		cmd := command.SetApplicationKey{
 			Tenant: next.Tenant, Application: next.ID, KeyID: next.KeyID, PublicKey: next.PublicKey, SealedKey: next.SealedKey,
 			Certificate: next.Certificate, KMIPCertificate: next.KMIPCertificate, ClientKey: s.applications.NewClientKey(user, in.ClientKey),
-			KeepClientKeys: in.KeepClientKeys && s.store.View().Cluster().Since4(), By: s.applications.IssuerID(user),
+			KeepClientKeys: in.KeepClientKeys, By: applications.IssuerID(user),
 		}
-		if !cmd.KeepClientKeys || next.CertificateOnly() && !app.CertificateOnly() && s.store.View().Cluster().Since5() {
+		if !cmd.KeepClientKeys || next.CertificateOnly() && !app.CertificateOnly() {
 			next.ClientKeys = nil
 		}
 		applications.AddClientKeyTo(&next, cmd.ClientKey, &r)
-		if now := s.now(); app.NotBefore > now.Add(TokenLeeway).UnixMilli() && s.store.View().Cluster().Since4() {
+		if now := s.now(); app.NotBefore > now.Add(TokenLeeway).UnixMilli() {
 			cmd.NotBefore = now.Add(-TokenLeeway).UnixMilli()
 			next.NotBefore = cmd.NotBefore
 		}
@@ -338,9 +336,5 @@ func (s *Service) mayBeValid(t *entity.RevokedToken) bool {
 func (s *Service) accessRevocation(t entity.RevokedToken) command.RevokeAccess {
 	now := s.base.Clock()
 	at := min(now.Wall.UnixMilli(), t.ExpiresAt-1) // the state ignores a token that has expired by then
-	cmd := command.RevokeAccess{Token: t, At: at}
-	if s.store.View().Cluster().Since7() {
-		cmd.Earliest = now.Earliest().UnixMilli()
-	}
-	return cmd
+	return command.RevokeAccess{Token: t, At: at, Earliest: now.Earliest().UnixMilli()}
 }

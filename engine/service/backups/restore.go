@@ -62,8 +62,8 @@ func (s *Service) RestoreBackup(ctx context.Context, c *usecase.Call, id string,
 	var dest *BackupTarget
 	switch {
 	case err != nil:
-	case s.base.CheckReason(in.Reason) != nil:
-		err = s.base.CheckReason(in.Reason)
+	case usecase.CheckReason(in.Reason) != nil:
+		err = usecase.CheckReason(in.Reason)
 	default:
 		dest, err = s.Locate(ctx, id, in.Target)
 	}

@@ -160,7 +160,7 @@ func (s *Service) DismissBackup(ctx context.Context, c *usecase.Call, id, reason
 	r.Resource = id
 	user, err := s.base.AuthorizeUser(c, rbac.DismissBackup)
 	if err == nil {
-		err = s.base.CheckReason(reason)
+		err = usecase.CheckReason(reason)
 	}
 	if err == nil && !s.dismissible(id) {
 		s.awaitSurvey(0)

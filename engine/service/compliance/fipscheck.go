@@ -136,7 +136,7 @@ func (s *Service) askNodesForFIPS(ctx context.Context, q FIPSQuery, to *FIPSRepo
 			return s.fipsCheck.nodes.FIPSReport(ctx, id, q)
 		}) {
 		if node.Err != nil { // the error may name addresses, which only operators may see
-			to.Failed = append(to.Failed, "node "+node.Name+" is unreachable or runs an older version; start or upgrade it")
+			to.Failed = append(to.Failed, "node "+node.Name+" is unreachable; start it")
 			continue
 		}
 		for _, issue := range node.Response.Issues {

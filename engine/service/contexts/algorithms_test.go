@@ -2,20 +2,16 @@ package contexts_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/service/encryption"
-	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -178,40 +174,13 @@ func TestInvalidContextsAreRejected(t *testing.T) {
 	}
 }
 
-// version5Store creates the cluster at protocol version 5.
-type version5Store struct{ usecase.Store }
-
-func (s version5Store) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if create, ok := c.(command.CreateCluster); ok {
-		create.Cluster.CommandVersion = 5
-		c = create
-	}
-	return s.Store.Propose(ctx, c)
-}
-
-// A node of the previous release could neither apply such a context nor decrypt such a ciphertext.
-func TestShortAESKeysNeedVersion6AndFormat4(t *testing.T) {
+func TestShortAESKeysNeedFormat4(t *testing.T) {
 	t.Parallel()
-	old := testbed.New(t, func(c *engine.Config) { c.Store = version5Store{c.Store} })
-	old.NewContext(old.Tenant, contexts.ContextSpec{Name: "free", Enforcement: entity.EnforceNone})
-	old.App = old.NewApplication(old.Tenant, "all", "free")
-	create := func(w *testbed.Fixture, spec contexts.ContextSpec) error {
-		spec.Name = "short"
-		return testbed.ErrorOf(w.Engine.Contexts.CreateContext(t.Context(), w.Owner(), spec))
-	}
-	change := contexts.ContextChange{ContextSpec: contexts.ContextSpec{Algorithm: algs.AES192CCM}}
-	encrypt := &encryption.EncryptRequest{Context: "free", Algorithm: "AES-128-CTR"}
-	for use, err := range map[string]error{
-		"default": create(old, contexts.ContextSpec{Algorithm: algs.AES128CBC}),
-		"allowed": create(old, contexts.ContextSpec{Allowed: []algs.Name{algs.AES192CTR}}),
-		"change":  testbed.ErrorOf(old.Engine.Contexts.ChangeContext(t.Context(), old.Owner(), "free", change)),
-		"request": testbed.ErrorOf(old.Engine.Encryption.Encrypt(t.Context(), old.Call(), encrypt)),
-	} {
-		if err == nil || !strings.Contains(err.Error(), "protocol version 6") {
-			t.Errorf("%s: got %v, want the advice to finalize version 6", use, err)
-		}
-	}
-	if err := create(old, contexts.ContextSpec{Algorithm: algs.AES128CBC, Format: 3}); !errors.Is(err, fault.Malformed) {
-		t.Errorf("format 3: got %v, want malformed", err)
+	w := testbed.New(t)
+	spec := contexts.ContextSpec{Name: "short", Algorithm: algs.AES128CBC, Format: 3}
+
+	_, err := w.Engine.Contexts.CreateContext(t.Context(), w.Owner(), spec)
+	if !errors.Is(err, fault.Malformed) {
+		t.Errorf("got %v, want malformed", err)
 	}
 }

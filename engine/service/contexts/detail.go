@@ -2,7 +2,6 @@ package contexts
 
 import (
 	"context"
-	"fmt"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
@@ -141,12 +140,7 @@ func (s *Service) ChangeContext(ctx context.Context, c *usecase.Call, name strin
 			warnings = []string{"algorithm policy enforcement was relaxed to " + next.Enforcement.String() + " from " +
 				before.Enforcement.String()}
 		}
-		if s.store.View().Cluster().Since8() {
-			next.RememberMessageKeys(before, s.base.Now().UnixMilli())
-		} else if next.ClientKeySeconds < before.ClientKeySeconds {
-			warnings = append(warnings, fmt.Sprintf("message keys that were already issued stay valid for up to %d "+
-				"seconds, which rotations cannot report until the upgrade is finalized", before.ClientKeySeconds))
-		}
+		next.RememberMessageKeys(before, s.base.Now().UnixMilli())
 
 		if next.Algorithm != before.Algorithm {
 			warnings = append(warnings, ApprovalWarnings(next.Algorithm)...)

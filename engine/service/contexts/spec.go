@@ -59,15 +59,6 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 	r := c.Begin(rbac.CreateContext)
 	r.Resource = spec.Name
 	return record, s.base.ChangeKey(ctx, c, &r, rbac.CreateContext, usecase.CheapKey, func() (command.Command, error) {
-		if entity.ValidContextName(spec.Name) && !entity.ValidPlainName(spec.Name) &&
-			!s.store.View().Cluster().Since3() {
-			return nil, fault.NeedsVersion("engine.context", "context names that start with a digit or "+
-				"contain uppercase letters, dots or underscores require", 3, "choose another name")
-		}
-		if entity.ValidContextName(spec.Name) && !entity.ValidContextNameBefore4(spec.Name) && !s.store.View().Cluster().Since4() {
-			return nil, fault.NeedsVersion("engine.version",
-				"context names that are longer than 64 characters or start with an underscore require", 4)
-		}
 		if err := s.applyContextSpec(record, &spec); err != nil {
 			return nil, err
 		}
@@ -86,14 +77,14 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 // applyContextSpec copies spec into record and fills in defaults from the classification layers. If spec omits the
 // algorithm or format, record keeps its current value.
 func (s *Service) applyContextSpec(record *entity.Context, spec *ContextSpec) error {
-	if err := s.base.CheckDescription("description", spec.Description, record.Description, entity.ContextDescriptionMax); err != nil {
+	err := entity.CheckNewText("description", spec.Description, record.Description, entity.ContextDescriptionMax)
+	if err != nil {
 		return err
 	}
 	record.Description, record.Enforcement, record.Allowed = spec.Description, spec.Enforcement, spec.Allowed
 	record.MinimumBits, record.QuantumSafe = spec.MinimumBits, spec.QuantumSafe
 	record.RotateAfter, record.SelfService, record.Layers = spec.RotateAfter, spec.SelfService, spec.Layers
 	record.Consistency, record.ClientKeySeconds = spec.Consistency, spec.ClientKeySeconds
-	var err error
 	record.Ciphers, err = canonicalNames("algorithm_policy.allowed_ciphers", spec.Ciphers, algs.ParseCipher)
 	if err != nil {
 		return err
@@ -193,10 +184,7 @@ func (s *Service) checkContext(record *entity.Context) error {
 	if err := record.Validate(); err != nil {
 		return fault.New(fault.Malformed, "engine.context", err.Error())
 	}
-	if row, tooNew := record.AlgorithmBeyond(s.store.View().Cluster()); tooNew {
-		return fault.NeedsVersion("engine.context", string(row.Name)+" requires", row.Since)
-	}
-	if err := s.checkClientKeys(record); err != nil {
+	if err := checkClientKeys(record); err != nil {
 		return err
 	}
 	own, _ := algs.Lookup(record.Algorithm)
@@ -217,13 +205,11 @@ func (s *Service) checkContext(record *entity.Context) error {
 }
 
 // checkClientKeys rejects client_key_seconds on a context that cannot support message keys.
-func (s *Service) checkClientKeys(record *entity.Context) error {
+func checkClientKeys(record *entity.Context) error {
 	const field = "client_key_seconds"
 	switch {
 	case record.ClientKeySeconds == 0:
 		return nil
-	case !s.store.View().Cluster().Since3():
-		return fault.NeedsVersion("engine.context", field+" requires", 3)
 	case record.Format != 4:
 		return fault.BadField(field, "requires format 4")
 	case record.Consistency == entity.Strict:

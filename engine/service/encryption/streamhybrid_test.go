@@ -5,7 +5,6 @@ import (
 	"errors"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
@@ -109,23 +108,5 @@ func TestStreamAlgorithmSubstitution(t *testing.T) {
 	w.Check(testbed.Second(w.Engine.Encryption.Encrypt(t.Context(), w.Call(), &encryption.EncryptRequest{Context: "short"})))
 	if err := encrypt("short"); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("with a rule that requires the context's algorithm: %v", err)
-	}
-}
-
-// Nodes of earlier versions cannot decrypt a hybrid stream, so none is written while they may be in the cluster.
-func TestHybridStreamsRequireVersion4(t *testing.T) {
-	t.Parallel()
-	w := testbed.New(t)
-	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "quantum", QuantumSafe: true})
-	w.App = w.NewApplication(w.Tenant, "files", "quantum", "user-pii")
-	earlier, err := engine.New(engine.Config{HSM: w.HSM, Store: testbed.Version3Store{SpyStore: w.Store}, AuditLog: w.Audit})
-	w.Check(err)
-	defer earlier.Close()
-	for context, want := range map[string]fault.Kind{"quantum": fault.AlgorithmDisallowed, "user-pii": fault.Unknown} {
-		in := &encryption.StreamRequest{Context: context, Length: -1}
-		begin := testbed.BeginInto(new(bytes.Buffer), new(encryption.StreamInfo))
-		if err := earlier.Encryption.EncryptStream(t.Context(), w.Call(), in, bytes.NewReader(nil), begin); fault.Of(err) != want {
-			t.Errorf("EncryptStream in %s: got %v, want %v", context, err, testbed.Outcome(want))
-		}
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/material/keyuse"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
@@ -25,7 +24,6 @@ import (
 	"cryptoserve/engine/service/hsmkeys"
 	"cryptoserve/engine/service/keyops"
 	"cryptoserve/engine/service/namedkeys"
-	"cryptoserve/engine/usecase"
 )
 
 // postQuantumHSM simulates an HSM with Ed25519, ML-DSA and ML-KEM. Its blobs are the private keys.
@@ -120,17 +118,6 @@ func TestValidatedOnlyAllowsMLDSAInTheHSM(t *testing.T) {
 	}
 }
 
-// version5Store creates the cluster at protocol version 5.
-type version5Store struct{ usecase.Store }
-
-func (s version5Store) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if create, ok := c.(command.CreateCluster); ok {
-		create.Cluster.CommandVersion = 5
-		c = create
-	}
-	return s.Store.Propose(ctx, c)
-}
-
 // lackingPeers are members whose HSMs cannot use any key.
 type lackingPeers struct{ hsmkeys.KeyPeers }
 
@@ -140,43 +127,24 @@ func (lackingPeers) CheckKey(context.Context, string, hsmkeys.KeyCheck) (hsmkeys
 
 func TestEveryNodeMustSupportTheAlgorithm(t *testing.T) {
 	t.Parallel()
-	for cause, option := range map[string]func(*engine.Config){
-		"protocol version 6": func(c *engine.Config) { c.Store = version5Store{c.Store} },
-		"no such mechanism":  func(c *engine.Config) { c.HSMKeys.Peers = lackingPeers{} },
-	} {
-		n := enginetest.New(t, withPostQuantumHSM, option)
-		n.AddMember(2)
-		n.AddUser(entity.User{ID: testbed.ResidentOwner, Name: "owner", Roles: []entity.Role{entity.Owner}})
-		_, err := n.Engine.Contexts.CreateContext(t.Context(), n.Call(), contexts.ContextSpec{Name: "signing"})
-		n.Check(err)
-		create := func(name algs.Name, p keys.Protection) error {
-			spec := namedkeys.KeySpec{
-				Name: testbed.KeyName(name, p), Context: "signing", Algorithm: string(name), Protection: p,
-			}
-			_, err := n.Engine.NamedKeys.CreateKey(t.Context(), enginetest.UserCall(testbed.ResidentOwner), spec)
-			return err
+	const cause = "no such mechanism"
+	n := enginetest.New(t, withPostQuantumHSM, func(c *engine.Config) { c.HSMKeys.Peers = lackingPeers{} })
+	n.AddMember(2)
+	n.AddUser(entity.User{ID: testbed.ResidentOwner, Name: "owner", Roles: []entity.Role{entity.Owner}})
+	_, err := n.Engine.Contexts.CreateContext(t.Context(), n.Call(), contexts.ContextSpec{Name: "signing"})
+	n.Check(err)
+	create := func(name algs.Name, p keys.Protection) error {
+		spec := namedkeys.KeySpec{
+			Name: testbed.KeyName(name, p), Context: "signing", Algorithm: string(name), Protection: p,
 		}
-		n.Check(create(algs.ECDSAP256, keys.HSM))
-		for _, name := range []algs.Name{algs.Ed25519, algs.MLDSA65, algs.MLKEM768} {
-			n.Check(create(name, keys.Host))
-			if err := create(name, keys.HSM); fault.Of(err) != fault.Conflict || !strings.Contains(err.Error(), cause) {
-				t.Errorf("%s: got %v, want Conflict with %q", name, err, cause)
-			}
-		}
+		_, err := n.Engine.NamedKeys.CreateKey(t.Context(), enginetest.UserCall(testbed.ResidentOwner), spec)
+		return err
 	}
-}
-
-// A version 5 node would store an HSM-protected RSA key with both paddings, but could not sign with it.
-func TestBothPaddingsNeedVersion6(t *testing.T) {
-	t.Parallel()
-	n, _ := testbed.NewAdoptionNode(t, func(c *engine.Config) { c.Store = version5Store{c.Store} })
-	for _, algorithm := range []string{"RSA-2048", "RSA-3072", "RSA-4096"} {
-		adoption := testbed.AdoptSpec("ca")
-		adoption.Algorithm = algorithm
-		_, err := testbed.AdoptAs(t, n, adoption)
-		testbed.WantError(t, err, fault.Conflict, "protocol version 6")
-		spec := namedkeys.KeySpec{Name: "rsa", Context: "signing", Algorithm: algorithm, Protection: keys.HSM}
-		_, err = n.Engine.NamedKeys.CreateKey(t.Context(), enginetest.UserCall(testbed.Adopter), spec)
-		testbed.WantError(t, err, fault.Conflict, "protocol version 6")
+	n.Check(create(algs.ECDSAP256, keys.HSM))
+	for _, name := range []algs.Name{algs.Ed25519, algs.MLDSA65, algs.MLKEM768} {
+		n.Check(create(name, keys.Host))
+		if err := create(name, keys.HSM); fault.Of(err) != fault.Conflict || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%s: got %v, want Conflict with %q", name, err, cause)
+		}
 	}
 }

@@ -119,9 +119,6 @@ func (s *Service) DeleteOrphanedKey(ctx context.Context, c *usecase.Call, label 
 		if !keys.ValidResidentLabel(label) {
 			return nil, errNoOrphan
 		}
-		if !s.store.View().Cluster().Since4() {
-			return nil, fault.NeedsVersion(opHSMKey, "deleting an orphaned key requires", 4)
-		}
 		if err := s.checkBackups(); err != nil {
 			return nil, err
 		}

@@ -152,11 +152,7 @@ func (k *keyCreation) discard(ctx context.Context) {
 // mayCreateResident runs the state machine's checks early, so that the HSM does not generate a key that is then
 // rejected.
 func (s *Service) mayCreateResident(tenantID string) error {
-	view := s.store.View()
-	if !view.Cluster().Since4() {
-		return fault.NeedsVersion(opHSMKey, "this HSM cannot wrap keys, and resident keys require", 4)
-	}
-	tenant := view.Tenant(tenantID)
+	tenant := s.store.View().Tenant(tenantID)
 	if limit := tenant.Record().EffectiveSettings().MaxResidentKeys(); tenant.ResidentCount() >= int(limit) {
 		return fault.New(fault.Conflict, opHSMKey, fmt.Sprintf("the tenant has reached its limit of %d resident key "+
 			"versions; raise resident_key_limit in the tenant's settings, or destroy unused versions, which count "+

@@ -70,10 +70,7 @@ func (s *Service) ContainUser(ctx context.Context, c *usecase.Call, id string, i
 					"your password, which revokes your other sessions and pending requests"); err != nil {
 				return nil, nil, err
 			}
-			if !view.Cluster().Since5() && (in.RevokeKeys || deleted && seen != "") {
-				return nil, nil, errResponseNeedsVersion5
-			}
-			if err := in.checkOverlap(view.Cluster()); err != nil {
+			if err := in.checkOverlap(); err != nil {
 				return nil, nil, err
 			}
 			choices := incident.UserOptions{Offboard: in.Offboard, Overlap: in.Overlap}
@@ -115,9 +112,6 @@ func approvalRuleItems(view usecase.View, u *entity.User, at int64) []incident.I
 	}
 	return []incident.Item{{Description: "replace the user as an approver of the tenant's requests. " + warning}}
 }
-
-var errResponseNeedsVersion5 = fault.NeedsVersion("engine.incident", "a response that revokes certificates and "+
-	"self-managed keys, or that is for a deleted user, requires", 5, "revoke the credentials individually")
 
 // personOf returns the input for the plan of a command.
 func personOf(view usecase.View, u *entity.User, cmd *command.ContainUser) *incident.Person {
@@ -188,7 +182,7 @@ func (s *Service) ContainRecovered(
 			c.AffectAs(u.Tenant, u.ID)
 			cmd := command.ContainUser{
 				Tenant: u.Tenant, User: u.ID, Left: true, NotBefore: authn.RevocationCutoff(s.base.Clock()), RecoveredAt: now.UnixMilli(),
-				Keys: view.Cluster().Since5(),
+				Keys: true,
 			}
 			plan := incident.Recovered(personOf(view, u, &cmd), now.UnixMilli())
 			if !s.base.NamesVisible(actor, u.Tenant) {

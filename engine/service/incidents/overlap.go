@@ -18,7 +18,7 @@ import (
 
 const maxOverlap = 30 * 24 * time.Hour
 
-func (in *UserIncident) checkOverlap(cluster *entity.Cluster) error {
+func (in *UserIncident) checkOverlap() error {
 	switch {
 	case in.Overlap == 0:
 	case in.Overlap < 0 || in.Overlap > maxOverlap:
@@ -28,8 +28,6 @@ func (in *UserIncident) checkOverlap(cluster *entity.Cluster) error {
 	case in.Revoke || in.RevokeKeys:
 		return fault.BadField("overlap_seconds", "cannot be combined with revoke_applications or revoke_keys, which "+
 			"revoke immediately")
-	case !cluster.Since6():
-		return fault.NeedsVersion("engine.incident", "an overlap requires", 6)
 	}
 	return nil
 }

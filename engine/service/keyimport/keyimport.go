@@ -52,9 +52,7 @@ func (s *Service) CreateImport(ctx context.Context, c *usecase.Call, protection 
 		if err != nil {
 			return nil, err
 		}
-		if s.store.View().Cluster().Since3() {
-			i.CreatedBy = c.Subject.ID
-		}
+		i.CreatedBy = c.Subject.ID
 		return command.CreateImport{Import: *i}, nil
 	})
 }
@@ -74,13 +72,8 @@ func (s *Service) DropImport(ctx context.Context, c *usecase.Call, id string) er
 	r := c.Begin(rbac.DropImport)
 	r.Resource = id
 	return s.base.Change(ctx, c, &r, rbac.DropImport, func() (command.Command, error) {
-		view := s.store.View()
-		switch {
-		case view.Tenant(c.Subject.Tenant).Import(id) == nil:
+		if s.store.View().Tenant(c.Subject.Tenant).Import(id) == nil {
 			return nil, fault.New(fault.NotFound, "engine.import", "import not found or already used")
-		case !view.Cluster().Since3():
-			return nil, fault.NeedsVersion("engine.import", "dropping an import requires", 3,
-				"wait for the import to expire")
 		}
 		return command.DropImport{Tenant: c.Subject.Tenant, ID: id}, nil
 	})
@@ -171,16 +164,6 @@ func (s *Service) importMaterial(
 	return warnings, s.importOnHost(ctx, row, v, key)
 }
 
-// checkHashRestriction rejects a key that is restricted to one hash function if the cluster may still contain older
-// nodes, which would ignore the restriction.
-func (s *Service) checkHashRestriction(v *keys.Version) error {
-	if v.Hash == "" || s.store.View().Cluster().Since3() {
-		return nil
-	}
-	return fault.NeedsVersion("engine.import", "keys restricted to one hash function require", 3,
-		"import a key without the restriction")
-}
-
 // importOnHost parses an unwrapped key and stores it, encrypted, in v. key is PKCS#8 for a private key and raw bytes
 // for a secret key.
 func (s *Service) importOnHost(ctx context.Context, row algs.Row, v *keys.Version, key sensitive.Bytes) error {
@@ -209,13 +192,9 @@ func (s *Service) importOnHost(ctx context.Context, row algs.Row, v *keys.Versio
 	defer clear(private)
 
 	if row.Class == algs.ClassSignature {
-		v.Hash, err = signature.OnlyHash(der)
-	}
-	if err == nil {
-		err = s.checkHashRestriction(v)
-	}
-	if err != nil {
-		return err
+		if v.Hash, err = signature.OnlyHash(der); err != nil {
+			return err
+		}
 	}
 	return s.keyring.SealKeyPair(ctx, v, public, private)
 }
@@ -299,10 +278,7 @@ func (s *Service) importIntoHSM(
 		if err != nil {
 			return fault.BadField("public_key", "is not valid: "+err.Error())
 		}
-		if public, v.Hash, err = signature.PlainRSA(spki); err == nil {
-			err = s.checkHashRestriction(v)
-		}
-		if err != nil {
+		if public, v.Hash, err = signature.PlainRSA(spki); err != nil {
 			return err
 		}
 	}

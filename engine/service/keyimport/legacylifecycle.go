@@ -98,17 +98,11 @@ func (s *Service) DestroyLegacy(ctx context.Context, c *usecase.Call, number uin
 		if err != nil {
 			return nil, err
 		}
-		if !s.store.View().Cluster().Since4() { // older releases would destroy the keys immediately
-			return nil, errLegacyNotFinalized
-		}
 		return command.DestroyLegacy{
 			Tenant: c.Subject.Tenant, Master: number, At: s.keyVersions.WaitStart(wait), Wait: wait, Reason: reason,
 		}, nil
 	})
 }
-
-var errLegacyNotFinalized = fault.NeedsVersion("engine.legacy",
-	"scheduling the destruction of imported keys requires", 4)
 
 // LegacyLabel names an imported master key in the HSM and in audit records.
 func LegacyLabel(number uint32) string { return fmt.Sprintf("cs-legacy-%d", number) }
@@ -116,9 +110,6 @@ func LegacyLabel(number uint32) string { return fmt.Sprintf("cs-legacy-%d", numb
 // CancelLegacyDestruction cancels the scheduled destruction of an imported master key and makes its keys usable again.
 func (s *Service) CancelLegacyDestruction(ctx context.Context, c *usecase.Call, number uint32) error {
 	return s.base.ChangeResource(ctx, c, rbac.CancelDestruction, LegacyLabel(number), func() (command.Command, error) {
-		if !s.store.View().Cluster().Since4() {
-			return nil, errLegacyNotFinalized
-		}
 		return command.CancelLegacyDestruction{Tenant: c.Subject.Tenant, Master: number}, nil
 	})
 }

@@ -62,7 +62,7 @@ func (s *Service) changeVersion(
 	r := c.Begin(action)
 	r.Resource = keyID
 	err := s.base.Change(ctx, c, &r, action, func() (command.Command, error) {
-		if err := s.base.CheckReason(reason); err != nil {
+		if err := usecase.CheckReason(reason); err != nil {
 			return nil, err
 		}
 		tenant := s.store.View().Tenant(c.Subject.Tenant)
@@ -164,10 +164,7 @@ func (s *Service) DeactivateVersion(ctx context.Context, c *usecase.Call, keyID,
 // WithdrawVersion permanently stops a version of a signing key from signing once a rotation has replaced it.
 func (s *Service) WithdrawVersion(ctx context.Context, c *usecase.Call, keyID, reason string) (VersionInfo, error) {
 	act := func(_ usecase.TenantView, v *keys.Version) (command.Command, error) {
-		switch {
-		case !s.store.View().Cluster().Since6():
-			return nil, fault.NeedsVersion("engine.lifecycle", "withdrawing a key version requires", 6)
-		case !keys.Certifiable(v.Algorithm):
+		if !keys.Certifiable(v.Algorithm) {
 			return nil, fault.New(fault.Conflict, "engine.lifecycle",
 				"only versions of RSA, ECDSA and Ed25519 signing keys can be withdrawn")
 		}

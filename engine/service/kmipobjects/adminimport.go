@@ -32,12 +32,9 @@ const (
 	nameText       = 1
 )
 
-var (
-	errImportNeedsVersion6 = fault.NeedsVersion(op, "importing a KMIP object requires", 6)
-	errImportUnderApproval = fault.New(fault.Forbidden, op, "an imported key is known to its importer, and the approval "+
-		"rule kmip-client.enroll keeps one user from knowing a store's keys; ask an owner to remove the rule until the "+
-		"import is complete")
-)
+var errImportUnderApproval = fault.New(fault.Forbidden, op, "an imported key is known to its importer, and the approval "+
+	"rule kmip-client.enroll keeps one user from knowing a store's keys; ask an owner to remove the rule until the "+
+	"import is complete")
 
 // ImportKMIPObject stores a key under the ID that it had on another server. It is a conflict if an object of the tenant
 // has or had that ID.
@@ -66,10 +63,7 @@ func (s *Service) ImportKMIPObject(ctx context.Context, c *usecase.Call, id stri
 }
 
 func (s *Service) admitImport(c *usecase.Call, id, store string) error {
-	view := s.base.Store.View()
-	switch tenant := view.Tenant(c.Tenant()); {
-	case !view.Cluster().Since6():
-		return errImportNeedsVersion6
+	switch tenant := s.base.Store.View().Tenant(c.Tenant()); {
 	case !importedID.MatchString(id):
 		return fault.BadField("object", "must be 1 to 128 letters, digits and characters of _.:=+-, and start with a "+
 			"letter, digit or underscore")

@@ -45,9 +45,9 @@ type fixture struct {
 	subject *rbac.Subject
 }
 
-func newFixture(t *testing.T, options ...func(*engine.Config)) *fixture {
+func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, hsm: new(spyHSM)}
-	f.Node = enginetest.New(t, append(options, f.hsm.install)...)
+	f.Node = enginetest.New(t, f.hsm.install)
 	f.addStore(enginetest.TenantID, "db", true)
 	return f.as("writer", grant("db", true, true))
 }

@@ -46,9 +46,7 @@ func (s *Service) updateCommand(
 ) (command.UpdateKMIPObject, error) {
 	cmd := command.UpdateKMIPObject{Secret: ref, Object: *next, At: now}
 	wait, err := s.config.DestroyWait(tenant.Record().EffectiveSettings(), nil)
-	if s.base.Store.View().Cluster().Since5() {
-		cmd.UndoUntil = s.base.Clock().Latest().UnixMilli() + wait
-	}
+	cmd.UndoUntil = s.base.Clock().Latest().UnixMilli() + wait
 	return cmd, cmp.Or(err, checkRecord(next))
 }
 

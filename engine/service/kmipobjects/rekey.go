@@ -7,7 +7,6 @@ import (
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -20,8 +19,6 @@ type Rekey struct {
 	// Edit changes the replacement's draft, and is called again after a concurrent write.
 	Edit func(*entity.KMIPObject) error
 }
-
-var errRekeyNeedsVersion5 = fault.NeedsVersion(op, "ReKey requires", 5)
 
 // RekeyObject generates the replacement of a symmetric key in the same store, and returns its identifier (KMIP 1.4
 // section 4.4). The replacement takes the names, and the keys are linked. The old key keeps its state and material.
@@ -47,7 +44,7 @@ func (s *Service) RekeyObject(ctx context.Context, c *usecase.Call, id string, h
 func (s *Service) rekeyCommand(
 	ctx context.Context, c *usecase.Call, tenant usecase.TenantView, old *entity.Secret, id string, how Rekey,
 ) (cmd command.RekeyKMIPObject, err error) {
-	if err := s.checkReplaceable(tenant, old); err != nil {
+	if err := checkReplaceable(tenant, old); err != nil {
 		return cmd, err
 	}
 	now, replaced := s.now(), old.KMIP.Clone()
@@ -72,10 +69,8 @@ func (s *Service) rekeyCommand(
 }
 
 // checkReplaceable rejects a second replacement, which would get no names, so clients would disagree about the key.
-func (s *Service) checkReplaceable(tenant usecase.TenantView, old *entity.Secret) error {
+func checkReplaceable(tenant usecase.TenantView, old *entity.Secret) error {
 	switch {
-	case !s.base.Store.View().Cluster().Since5():
-		return errRekeyNeedsVersion5
 	case old.KMIP.Destroyed():
 		return ErrDestroyed
 	case old.KMIP.Type != entity.ObjectSymmetricKey:

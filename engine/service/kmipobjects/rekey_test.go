@@ -1,17 +1,13 @@
 package kmipobjects_test
 
 import (
-	"context"
-	"strings"
 	"testing"
 
 	"cryptoserve/engine"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/kmipobjects"
-	"cryptoserve/engine/usecase"
 )
 
 // rekeyDuring rekeys a key, and calls concurrent once between reading the key and committing.
@@ -47,22 +43,4 @@ func TestRekeyFollowsFIPSMode(t *testing.T) {
 	f.Check(err)
 	strict := f.otherNode(func(c *engine.Config) { c.FIPS = algs.Enabled })
 	f.fails(errorOf(strict.rekeyDuring(old.ID, func() {})), fault.AlgorithmNotApproved)
-}
-
-// version4 creates the cluster at protocol version 4.
-type version4 struct{ usecase.Store }
-
-func (s version4) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if create, ok := c.(command.CreateCluster); ok {
-		create.Cluster.CommandVersion = 4
-		c = create
-	}
-	return s.Store.Propose(ctx, c)
-}
-
-func TestRekeyNeedsVersion5(t *testing.T) {
-	f := newFixture(t, func(c *engine.Config) { c.Store = version4{c.Store} })
-	if _, err := f.rekeyDuring(f.key(), func() {}); err == nil || !strings.Contains(err.Error(), "finalise 5") {
-		t.Errorf("got %v, want the advice to finalize the upgrade", err)
-	}
 }

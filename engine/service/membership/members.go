@@ -156,7 +156,7 @@ func (s *Service) RemoveMember(ctx context.Context, c *usecase.Call, id string, 
 	r := c.Begin(rbac.RemoveMember)
 	r.Resource = id
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RemoveMember, func(*entity.User) (command.Command, error) {
-		if err := s.base.CheckReason(in.Reason); err != nil {
+		if err := usecase.CheckReason(in.Reason); err != nil {
 			return nil, err
 		}
 		status, err := s.clusterStatus(ctx)

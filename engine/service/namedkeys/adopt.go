@@ -61,7 +61,7 @@ func (s *Service) AdoptKey(ctx context.Context, c *usecase.Call, spec AdoptSpec)
 		if (spec.URI == "") == (spec.Label == "") {
 			return nil, fault.BadField("uri", "or label must be set, but not both")
 		}
-		if err := s.base.CheckReason(spec.Reason); err != nil {
+		if err := usecase.CheckReason(spec.Reason); err != nil {
 			return nil, err
 		}
 		a, err := s.FindAdoption(ctx, c, user, spec.Tenant, spec.Store, uri)
@@ -112,8 +112,6 @@ func (s *Service) FindAdoption(
 		return nil, err
 	case !s.hsmKeys.StoreAllows(store, t.Name):
 		return nil, hsmkeys.ErrNoStore
-	case !s.store.View().Cluster().Since4():
-		return nil, fault.NeedsVersion(hsmkeys.OpAdopt, "adopting a key requires", 4)
 	}
 	key, err := s.hsmKeys.FindInStore(quota.WithCaller(ctx, c.Caller()), store, uri)
 	if err != nil {
@@ -153,7 +151,7 @@ func (s *Service) adoptionCommand(a *impact.Adoption, spec AdoptSpec) (command.C
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := cmp.Or(s.fips.Check(row, algs.Protect), s.hsmKeys.CheckProtocol(row.Name)); err != nil {
+	if err := s.fips.Check(row, algs.Protect); err != nil {
 		return nil, nil, err
 	}
 	if !slices.Contains(a.Key.Algorithms, row.Name) {

@@ -94,7 +94,7 @@ func (s *Service) NewNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, er
 	if err := s.fips.Check(fipsgate.ProtectedBy(row, spec.Protection), algs.Protect); err != nil {
 		return nil, err
 	}
-	if err := s.base.CheckDescription("description", spec.Description, "", keys.DescriptionMax); err != nil {
+	if err := entity.CheckNewText("description", spec.Description, "", keys.DescriptionMax); err != nil {
 		return nil, err
 	}
 	o := &keys.NamedKey{
@@ -109,18 +109,6 @@ func (s *Service) NewNamedKey(tenantID string, spec KeySpec) (*keys.NamedKey, er
 	}
 	if err := o.Validate(); err != nil {
 		return nil, fault.New(fault.Malformed, "engine.key", err.Error())
-	}
-	if row.Class == algs.ClassMAC && row.Since > s.store.View().Cluster().ProtocolVersion() {
-		return nil, fault.NeedsVersion("engine.version", string(row.Name)+" keys require", row.Since)
-	}
-	if !s.store.View().Cluster().Since4() {
-		if !entity.ValidPlainName(o.Name) {
-			return nil, fault.NeedsVersion("engine.version",
-				"key names other than 1 to 64 lowercase letters, digits and hyphens that start with a letter require", 4)
-		}
-		if keys.AlgorithmNeedsVersion4(row.Name) {
-			return nil, fault.NeedsVersion("engine.version", string(row.Name)+" keys require", 4)
-		}
 	}
 	if o.Protection == keys.HSM {
 		// If the HSM is too busy to tell, generating or importing the key checks again.
@@ -213,9 +201,8 @@ func (s *Service) AddKeyVersion(
 			return nil, err
 		}
 
-		view := s.store.View()
-		tenant := view.Tenant(o.Tenant)
-		expectCertified := view.Cluster().Since7() && tenant.Version(o.ActiveKey).AwaitsCertification(tenant)
+		tenant := s.store.View().Tenant(o.Tenant)
+		expectCertified := tenant.Version(o.ActiveKey).AwaitsCertification(tenant)
 
 		v = s.NewNamedKeyVersion(o, o.NextVersion())
 		used, err := fill(o, v)
@@ -223,8 +210,7 @@ func (s *Service) AddKeyVersion(
 			return nil, err
 		}
 		r.Context, r.KeyID, r.Algorithm = o.Context, v.ID, string(v.Algorithm)
-		rotation := command.RotateKey{Version: *v, Import: used, ExpectCertified: expectCertified}
-		return rotation, s.certifyBeforeVersion7(ctx, c, r, o)
+		return command.RotateKey{Version: *v, Import: used, ExpectCertified: expectCertified}, nil
 	})
 	if err != nil {
 		return KeyInfo{}, err

@@ -437,13 +437,3 @@ func TestImportECKeyIntoHSM(t *testing.T) {
 		t.Fatal(err)
 	}
 }
-
-func TestNewAlgorithmNamesItsProtocolVersion(t *testing.T) {
-	w := testbed.New(t, testbed.Unfinalized)
-	spec := namedkeys.KeySpec{Name: "tags", Context: "user-pii", Algorithm: string(algs.HMACSHA3_512)}
-
-	_, err := w.Engine.NamedKeys.CreateKey(t.Context(), w.Owner(), spec)
-	if err == nil || !strings.Contains(err.Error(), "version 7") {
-		t.Errorf("got %v, want the advice to finalize version 7", err)
-	}
-}

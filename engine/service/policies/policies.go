@@ -156,8 +156,8 @@ func (s *Service) newPolicy(
 		before = &entity.Policy{}
 	}
 	if err := errors.Join(
-		s.base.CheckDescription("description", spec.Description, before.Description, entity.DescriptionMax),
-		s.base.CheckDescription("message", spec.Message, before.Message, entity.MessageMax),
+		entity.CheckNewText("description", spec.Description, before.Description, entity.DescriptionMax),
+		entity.CheckNewText("message", spec.Message, before.Message, entity.MessageMax),
 	); err != nil {
 		return nil, err
 	}

@@ -111,7 +111,7 @@ func (s *Service) destruction(c *usecase.Call, tenant usecase.TenantView, ref Re
 		return nil, err
 	}
 	return command.ScheduleSecretDestruction{
-		Secret: ref.in(c), Versions: d.Versions, Newest: record.Versions, SecretCreatedAt: s.identify(record), Reason: d.Reason,
+		Secret: ref.in(c), Versions: d.Versions, Newest: record.Versions, SecretCreatedAt: record.CreatedAt, Reason: d.Reason,
 		At: s.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli(), Wait: wait,
 	}, nil
 }

@@ -62,14 +62,13 @@ func changedHereConflict(detail string) error {
 }
 
 var (
-	errImportVersion = fault.NeedsVersion(op, "importing secrets requires", 6)
-	errOtherSecret   = importConflict("another secret has this path; import it under another one")
-	errOtherValue    = importConflict("a different value exists here; import the secret under another path")
-	errDeletedHere   = changedHereConflict("it was deleted or destroyed here, and stays so")
-	errStoreDeleted  = importConflict("it was destroyed here together with its store; --recreate copies it again")
-	errNumberSpent   = importConflict("the version was destroyed here, or a recovery has set its number aside")
-	errChangedHere   = changedHereConflict("the secret was written or deleted here, so it takes no newer versions")
-	errMayBeErased   = importConflict("the secret may have been destroyed here, because the store no longer has a " +
+	errOtherSecret  = importConflict("another secret has this path; import it under another one")
+	errOtherValue   = importConflict("a different value exists here; import the secret under another path")
+	errDeletedHere  = changedHereConflict("it was deleted or destroyed here, and stays so")
+	errStoreDeleted = importConflict("it was destroyed here together with its store; --recreate copies it again")
+	errNumberSpent  = importConflict("the version was destroyed here, or a recovery has set its number aside")
+	errChangedHere  = changedHereConflict("the secret was written or deleted here, so it takes no newer versions")
+	errMayBeErased  = importConflict("the secret may have been destroyed here, because the store no longer has a " +
 		"record of every destroyed secret; import it into another store")
 )
 
@@ -118,18 +117,13 @@ func (s *Service) ImportSecret(ctx context.Context, c *usecase.Call, in *Import)
 
 // planImport returns the command of an import, or nil if nothing changes, and its outcome.
 func (s *Service) planImport(ctx context.Context, c *usecase.Call, in *Import) (command.Command, ImportResult, error) {
-	view := s.base.Store.View()
-	if !view.Cluster().Since6() {
-		return nil, ImportResult{}, errImportVersion
-	}
-
-	tenant := view.Tenant(c.Tenant())
+	tenant := s.base.Store.View().Tenant(c.Tenant())
 	store, err := findStore(tenant, in.Store)
 	if in.DryRun && errors.Is(err, ErrNoStore) { // the migration will create it
 		store, err = &entity.SecretStore{Name: in.Store}, nil
 	}
 	if err == nil {
-		err = cmp.Or(s.validateImport(store, in), in.Check(view.Cluster()))
+		err = cmp.Or(s.validateImport(store, in), in.Check())
 	}
 	if err != nil {
 		return nil, ImportResult{}, err
@@ -150,7 +144,7 @@ func (s *Service) planImport(ctx context.Context, c *usecase.Call, in *Import) (
 	case !in.Recreate && tenant.ImportDeleted(in.Store, in.Path):
 		err = errStoreDeleted
 	default:
-		plan = planFirstCopy(view.Cluster(), in, now)
+		plan = planFirstCopy(in, now)
 	}
 	if err != nil || plan.cmd == nil {
 		return nil, plan.ImportResult, err
@@ -173,7 +167,7 @@ type importPlan struct {
 	add uint32                // the number under which the request's version is stored, or 0
 }
 
-func planFirstCopy(cluster *entity.Cluster, in *Import, now int64) importPlan {
+func planFirstCopy(in *Import, now int64) importPlan {
 	plan := importPlan{cmd: &command.ImportSecret{
 		CreatedAt: cmp.Or(in.CreatedAt, now), Labels: in.Labels, RequireCAS: in.RequireCAS, Retention: in.Retention,
 		Current: in.Current,
@@ -182,7 +176,7 @@ func planFirstCopy(cluster *entity.Cluster, in *Import, now int64) importPlan {
 		plan.add = in.Version.Number
 	}
 
-	if in.HasSource() && cluster.Since7() {
+	if in.HasSource() {
 		plan.cmd.Origin = &entity.SecretOrigin{
 			Source: in.Source, CreatedAt: plan.cmd.CreatedAt, Labels: entity.LabelDigest(in.Labels),
 		}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -262,30 +261,4 @@ func TestOnlyUsersSeeTheSource(t *testing.T) {
 	f.write(db, "mine")
 	f.listsCopy(owner(), secrets.Copy{Imported: true, Source: source, WrittenHere: true})
 	f.listsCopy(f.app, secrets.Copy{})
-}
-
-// version6Store shows the cluster as not yet finalized at version 7.
-type version6Store struct{ usecase.Store }
-
-func (s version6Store) View() usecase.View { return version6View{s.Store.View()} }
-
-type version6View struct{ usecase.View }
-
-func (v version6View) Cluster() *entity.Cluster {
-	cluster := v.View.Cluster()
-	if cluster != nil {
-		cluster = new(*cluster)
-		cluster.CommandVersion = 6
-	}
-	return cluster
-}
-
-func TestUpdateNeedsVersion7(t *testing.T) {
-	f := newFixture(t, func(c *engine.Config) { c.Store = version6Store{c.Store} })
-	in := updateOf(0, 1, 1, "one")
-	f.imports(in, fault.Conflict)
-
-	in.Update = false
-	f.migrate(in)
-	f.listsCopy(owner(), secrets.Copy{Imported: true})
 }

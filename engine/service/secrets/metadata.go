@@ -124,10 +124,6 @@ func (s *Service) SetSecretMetadata(ctx context.Context, c *usecase.Call, ref Re
 		if change.MustExist && (record == nil || record.Removed) {
 			return nil, ErrNoSecret
 		}
-		retention, err := s.storable(change.Retention)
-		if err != nil {
-			return nil, err
-		}
 		remove := map[string]string{}
 		for _, name := range change.Remove {
 			remove[name] = ""
@@ -139,7 +135,7 @@ func (s *Service) SetSecretMetadata(ctx context.Context, c *usecase.Call, ref Re
 		}
 		return command.SetSecretMetadata{
 			Secret: ref.in(c), Labels: change.Labels, Remove: slices.Sorted(maps.Keys(remove)),
-			Clear: change.Labels != nil && !change.Merge, RequireCAS: change.RequireCAS, Retention: retention,
+			Clear: change.Labels != nil && !change.Merge, RequireCAS: change.RequireCAS, Retention: change.Retention,
 			By: c.Subject.ID, At: s.base.Now().UnixMilli(),
 		}, nil
 	})

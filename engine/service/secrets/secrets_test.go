@@ -56,9 +56,9 @@ type fixture struct {
 	app *usecase.Call
 }
 
-func newFixture(t *testing.T, options ...func(*engine.Config)) *fixture {
+func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, hsm: new(spyHSM)}
-	f.Node = enginetest.New(t, append(options, f.hsm.install)...)
+	f.Node = enginetest.New(t, f.hsm.install)
 	f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
 	_, err := f.Engine.Secrets.CreateSecretStore(t.Context(), owner(), "kv")
 	f.Check(err)

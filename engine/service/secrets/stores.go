@@ -125,8 +125,6 @@ func (s *Service) authorizeStoreList(c *usecase.Call) (access, error) {
 	return access{tenant, app}, err
 }
 
-var errProtocolVersion = fault.NeedsVersion(op, "secret stores require", 4)
-
 // CreateSecretStore creates an empty store in the caller's tenant.
 func (s *Service) CreateSecretStore(ctx context.Context, c *usecase.Call, name string) (Store, error) {
 	return s.createStore(ctx, c, name, false)
@@ -137,23 +135,15 @@ func (s *Service) CreateUnversionedStore(ctx context.Context, c *usecase.Call, n
 	return s.createStore(ctx, c, name, true)
 }
 
-var errStoreNeedsVersion5 = fault.NeedsVersion(op, "KV version 1 and store names with a slash require", 5)
-
 func (s *Service) createStore(ctx context.Context, c *usecase.Call, name string, unversioned bool) (Store, error) {
 	var record entity.SecretStore
 	err := s.change(ctx, c, rbac.CreateSecretStore, Ref{Store: name}, func(usecase.TenantView) (command.Command, error) {
 		if err := entity.CheckSecretStoreName(name); err != nil {
 			return nil, fault.BadField("name", err.Error())
 		}
-		if !s.base.Store.View().Cluster().Since4() {
-			return nil, errProtocolVersion
-		}
 		record = entity.SecretStore{
 			Tenant: c.Tenant(), Name: name, ID: "store_" + usecase.RandomID(), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: c.Subject.ID,
 			Unversioned: unversioned,
-		}
-		if record.NeedsVersion5() && !s.base.Store.View().Cluster().Since5() {
-			return nil, errStoreNeedsVersion5
 		}
 		return command.CreateSecretStore{Store: record}, nil
 	})

@@ -195,7 +195,7 @@ func (s *Service) write(
 		written, r.KeyID, r.In = Value{Version: s.versionOf(v.Number, &v), Labels: record.Labels}, auditVersion(v.Number), v.Size
 		retention := tenant.SecretStore(ref.Store).RetentionOf(record)
 		written.ExpiresAt = retention.Expiry(v.CreatedAt)
-		put := command.PutSecret{Version: v, Replaces: record.Current(), Checked: cas != nil, SecretCreatedAt: s.identify(record)}
+		put := command.PutSecret{Version: v, Replaces: record.Current(), Checked: cas != nil, SecretCreatedAt: record.CreatedAt}
 		put.ErasePrunedAt, err = s.erasePrunedAt(tenant, retention)
 		return put, err
 	}
@@ -212,10 +212,8 @@ func (s *Service) findForWrite(tenant usecase.TenantView, ref Ref, cas *uint32) 
 	switch {
 	case err != nil:
 		return nil, err
-	case record == nil, record.Removed && s.since5():
+	case record == nil, record.Removed:
 		record = &entity.Secret{}
-	case record.Removed:
-		record = &entity.Secret{Versions: record.Versions, RemovedThrough: record.RemovedThrough, Reserved: record.Reserved}
 	}
 	switch {
 	case cas == nil && (record.RequireCAS || tenant.SecretStore(ref.Store).RequireCAS):

@@ -7,7 +7,6 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -94,9 +93,6 @@ func inContext(name string) func(*viewer) (string, error) {
 func (s *Service) change(ctx context.Context, c *usecase.Call, r *audit.Record, in write) (*viewer, error) {
 	w := &viewer{subject: c.Subject}
 	build := func() (cmd command.Command, err error) {
-		if !s.base.Store.View().Cluster().Since6() {
-			return nil, fault.NeedsVersion(op, "certificates and applications' signing keys require", 6)
-		}
 		if r.Context, err = in.locate(w); err != nil {
 			return nil, err
 		}

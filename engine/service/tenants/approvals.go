@@ -89,7 +89,7 @@ func (s *Service) DecideApproval(ctx context.Context, c *usecase.Call, id string
 	r := c.Begin(rbac.DecideApproval)
 	r.Resource = id
 	err := s.base.ChangeAs(ctx, c, &r, rbac.DecideApproval, func(user *entity.User) (command.Command, error) {
-		if err := s.base.CheckReason(reason); err != nil {
+		if err := usecase.CheckReason(reason); err != nil {
 			return nil, err
 		}
 		found := s.store.View().Tenant(c.Subject.Tenant).Approval(id)

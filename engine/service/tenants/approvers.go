@@ -38,9 +38,6 @@ func conflictingApprover(view usecase.View, a *entity.Approval, approver *entity
 // requireOtherApprover enforces dual control: it rejects an approver who is not independent of the requester and
 // earlier approvers. The error lists the eligible approvers.
 func requireOtherApprover(view usecase.View, a *entity.Approval, approver *entity.User) error {
-	if !view.Cluster().Since3() {
-		return nil // the rule applies only from cluster protocol version 3
-	}
 	other, both := conflictingApprover(view, a, approver)
 	if other == nil {
 		return nil

@@ -72,14 +72,12 @@ func checkWithdrawals(view usecase.View, tenant string, now, next *entity.Settin
 	return nil
 }
 
-// resolveAllowedProviders keeps the stored list if the request omits it, so that an older client cannot reset it.
-func (s *Service) resolveAllowedProviders(now, next *entity.Settings) error {
+// resolveAllowedProviders keeps the stored list if the request omits it.
+func resolveAllowedProviders(now, next *entity.Settings) error {
 	invalid := func(id string) bool { return !clustersettings.ValidAdmissionID.MatchString(id) }
 	switch list := next.AllowedProviders; {
 	case list == nil:
 		next.AllowedProviders = now.AllowedProviders
-	case len(list) > 0 && !s.store.View().Cluster().Since6():
-		return fault.NeedsVersion("engine.settings", "allowed_providers requires", 6)
 	case len(list) > entity.MaxAllowedProviders || slices.ContainsFunc(list, invalid):
 		return fault.BadField("allowed_providers", fmt.Sprintf("must list at most %d provider IDs, each in the form "+
 			"NAME/HOSTS/ROLES/DIGEST; ask the operator for the ID", entity.MaxAllowedProviders))

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
@@ -90,44 +89,6 @@ func TestNoticesForSoleOperatorAndOwner(t *testing.T) {
 	}
 	if w.NoticeOf("one-operator") == nil {
 		t.Error("a disabled operator counts")
-	}
-}
-
-// The recovered user is flagged even if the upgrade is not finalized, which only an operator could do.
-func TestRecoverAccessAfterAnUpgrade(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	w := testbed.New(t, func(c *engine.Config) { c.Store = &testbed.Version2Store{Store: c.Store} })
-	w.Account(w.Tenant, "ann", entity.Owner, entity.Operator)
-	propose := func(c command.Command) {
-		t.Helper()
-		if _, err := w.Store.Propose(t.Context(), c); err != nil {
-			t.Fatal(err)
-		}
-	}
-	first := entity.Member{ID: "node_1", Name: "host-1", Address: "192.0.2.1:8444", Key: [32]byte{1}, Status: entity.MemberActive, CommandVersion: 2, JoinedAt: 1}
-	propose(command.AddMember{Member: first})
-	hash := testbed.RandomHash()
-	_, err := w.Engine.Tenants.RecoverAccess(t.Context(), w.Appliance(""), "first", tenants.RecoveryRoles, hash)
-	testbed.WantError(t, err, fault.Conflict, "host-1")
-	if w.NoticeOf("access-recovered") != nil {
-		t.Error("told of a recovery that was refused")
-	}
-	propose(command.UpdateMember{ID: first.ID, Address: first.Address, CommandVersion: 3})
-	invitation, err := w.Engine.Tenants.RecoverAccess(t.Context(), w.Appliance(""), "first", tenants.RecoveryRoles, hash)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if c := w.Store.View().Cluster(); c.CommandVersion != 3 || c.LegacyUsesSince != invitation.CreatedAt {
-		t.Errorf("finalised as %+v", c)
-	}
-	if _, err := w.Engine.Users.AcceptInvitation(t.Context(), testbed.CallFrom("192.0.2.1"), &users.AcceptRequest{
-		Invitation: hash, Name: "back", Password: []byte(testbed.GoodPassword), Session: testbed.RandomHash(),
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if n := w.NoticeOf("access-recovered"); n == nil || !slices.Equal(n.Names, []string{"back in first"}) {
-		t.Errorf("access-recovered: got %+v, want a notice naming only 'back in first'", n)
 	}
 }
 

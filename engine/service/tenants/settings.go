@@ -19,15 +19,15 @@ func (s *Service) Settings(_ context.Context, c *usecase.Call) (*entity.Settings
 }
 
 // OmittedSetting names a setting that a request omitted, if the setting's zero value cannot express that. It keeps its
-// current value, so that an older client cannot reset it.
+// current value.
 type OmittedSetting uint8
 
 // OmittedTransitFormat stands for Settings.ForbidTransitFormat.
 const OmittedTransitFormat OmittedSetting = 1
 
 // ChangeSettings replaces the settings of the subject's tenant. s.Revision must match the current revision. If
-// s.PasskeyRoles is nil, as it is from older clients, the current value is kept. If the update requires approval,
-// ChangeSettings changes nothing and returns the approval request.
+// s.PasskeyRoles is nil, the current value is kept. If the update requires approval, ChangeSettings changes nothing and
+// returns the approval request.
 func (s *Service) ChangeSettings(
 	ctx context.Context, c *usecase.Call, tenantSettings entity.Settings, reason string, omitted ...OmittedSetting,
 ) (*entity.Approval, error) {
@@ -38,9 +38,6 @@ func (s *Service) ChangeSettings(
 		if err := tenantSettings.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, "engine.settings", err.Error())
 		}
-		if tenantSettings.Approvers(entity.ActionEnrollKMIPClient) > 0 && !s.store.View().Cluster().Since5() {
-			return nil, fault.NeedsVersion("engine.settings", "approval of KMIP enrollments requires", 5)
-		}
 		if err := checkRates(&tenantSettings); err != nil {
 			return nil, err
 		}
@@ -48,42 +45,36 @@ func (s *Service) ChangeSettings(
 		if err := checkApproverCount(tenant, &tenantSettings); err != nil {
 			return nil, err
 		}
-		if err := s.checkPasskeyRoles(c, tenant.Record().EffectiveSettings(), &tenantSettings); err != nil {
+
+		current := tenant.Record().EffectiveSettings()
+		if err := s.checkPasskeyRoles(c, current, &tenantSettings); err != nil {
 			return nil, err
 		}
 		next := tenantSettings
-		if err := s.resolveResidentKeyLimit(u, tenant.Record().EffectiveSettings(), &next); err != nil {
+		if err := resolveResidentKeyLimit(u, current, &next); err != nil {
 			return nil, err
 		}
-		if err := s.resolveOperatorScope(tenant.Record().EffectiveSettings(), &next); err != nil {
+		resolveOperatorScope(current, &next)
+		if err := resolveAllowedProviders(current, &next); err != nil {
 			return nil, err
 		}
-		if err := s.resolveAllowedProviders(tenant.Record().EffectiveSettings(), &next); err != nil {
-			return nil, err
-		}
-		if err := checkWithdrawals(s.store.View(), c.Subject.Tenant, tenant.Record().EffectiveSettings(), &next); err != nil {
+		if err := checkWithdrawals(s.store.View(), c.Subject.Tenant, current, &next); err != nil {
 			return nil, err
 		}
 		if slices.Contains(omitted, OmittedTransitFormat) {
-			next.ForbidTransitFormat = tenant.Record().EffectiveSettings().ForbidTransitFormat
-		}
-		if next.ForbidTransitFormat && !s.store.View().Cluster().Since4() {
-			return nil, fault.NeedsVersion("engine.settings", "forbid_transit_format requires", 4)
+			next.ForbidTransitFormat = current.ForbidTransitFormat
 		}
 		next.Revision++
 		return command.ChangeSettings{Tenant: c.Subject.Tenant, Settings: next}, nil
 	})
 }
 
-// resolveResidentKeyLimit keeps the stored limit if the request omits the limit or repeats its effective value. Nodes
-// that predate cluster protocol version 4 could not decode a stored limit. All tenants share the HSM's capacity, so
-// only an operator may raise the limit above the default.
-func (s *Service) resolveResidentKeyLimit(caller *entity.User, now, next *entity.Settings) error {
+// resolveResidentKeyLimit keeps the stored limit if the request omits the limit or repeats its effective value. All
+// tenants share the HSM's capacity, so only an operator may raise the limit above the default.
+func resolveResidentKeyLimit(caller *entity.User, now, next *entity.Settings) error {
 	switch {
 	case next.ResidentKeyLimit == 0 || next.ResidentKeyLimit == now.MaxResidentKeys():
 		next.ResidentKeyLimit = now.ResidentKeyLimit
-	case !s.store.View().Cluster().Since4():
-		return fault.NeedsVersion("engine.settings", "resident_key_limit requires", 4)
 	case next.ResidentKeyLimit > max(now.MaxResidentKeys(), entity.DefaultResidentKeyLimit) &&
 		(caller == nil || !caller.Has(entity.Operator)):
 		return fault.New(fault.Forbidden, "engine.settings", "raising resident_key_limit above the default also "+
@@ -92,18 +83,14 @@ func (s *Service) resolveResidentKeyLimit(caller *entity.User, now, next *entity
 	return nil
 }
 
-// resolveOperatorScope keeps the stored scope if the request omits it, so that an older client cannot reset it. The
-// default is stored as the empty string, which nodes that predate cluster protocol version 4 can decode.
-func (s *Service) resolveOperatorScope(now, next *entity.Settings) error {
-	switch {
-	case next.OperatorAuditScope == "":
+// resolveOperatorScope keeps the stored scope if the request omits it. The default is stored as the empty string.
+func resolveOperatorScope(now, next *entity.Settings) {
+	switch next.OperatorAuditScope {
+	case "":
 		next.OperatorAuditScope = now.OperatorAuditScope
-	case next.OperatorAuditScope == entity.TenantScope:
+	case entity.TenantScope:
 		next.OperatorAuditScope = ""
-	case !s.store.View().Cluster().Since4():
-		return fault.NeedsVersion("engine.settings", "operator_audit_scope requires", 4)
 	}
-	return nil
 }
 
 // checkPasskeyRoles lets the caller require passkeys for additional roles only if the caller logged in with a passkey.

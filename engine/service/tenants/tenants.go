@@ -68,8 +68,10 @@ func (s *Service) CreateTenant(
 		if !entity.ValidPlainName(name) {
 			return nil, errTenantName
 		}
-		tenant = &entity.Tenant{ID: "tenant_" + usecase.RandomID(), Name: name, Status: entity.Enabled, CreatedAt: s.now().UnixMilli()}
-		tenant.DefaultPending = s.store.View().Cluster().Since5()
+		tenant = &entity.Tenant{
+			ID: "tenant_" + usecase.RandomID(), Name: name, Status: entity.Enabled, CreatedAt: s.now().UnixMilli(),
+			DefaultPending: true,
+		}
 		r.Resource = tenant.ID
 		c.Affect(tenant.ID)
 		var err error

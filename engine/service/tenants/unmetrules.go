@@ -66,14 +66,10 @@ func warnOfChange(view usecase.View, changed *entity.User, at int64) string {
 		return ""
 	}
 
-	successor := "one who logs in through an identity provider, or whom the tenant's first user invites"
-	if view.Cluster().Since7() {
-		successor += ", or whom two independent users, each an operator, record with " +
-			"'cryptoserve cluster dual-control add USER'"
-	}
 	return "The approval rules for " + strings.Join(unmet, ", ") + " can then no longer be met, because too few " +
 		"independent admins remain. Unless this is an emergency, first lower the rules or add an independent admin: " +
-		successor + "."
+		"one who logs in through an identity provider, or whom the tenant's first user invites, or whom two " +
+		"independent users, each an operator, record with 'cryptoserve cluster dual-control add USER'."
 }
 
 // unmetRulesWith is UnmetRules after a change to one account. "changed" may be nil.

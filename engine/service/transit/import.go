@@ -130,11 +130,8 @@ func (s *Service) planTransitImport(
 	if err := in.validate(); err != nil {
 		return ImportResult{}, nil, err
 	}
-	if err := in.Check(s.store.View().Cluster()); err != nil {
+	if err := in.Check(); err != nil {
 		return ImportResult{}, nil, err
-	}
-	if in.KeepDeleted && !s.store.View().Cluster().Since6() { // earlier versions forget a deleted import
-		return ImportResult{}, nil, fault.NeedsVersion("engine.import", "migrating transit keys requires", 6)
 	}
 	tenant := s.store.View().Tenant(tenantID)
 	key := keyref.FindTransitKey(tenant, in.Name)
@@ -181,7 +178,7 @@ func (s *Service) planTransitCreation(
 		return res, nil, err
 	}
 	active := &cmd.Versions[len(cmd.Versions)-1]
-	in.configureFirstCopy(s.store.View().Cluster(), cmd.Context.Transit, active.Number)
+	in.configureFirstCopy(cmd.Context.Transit, active.Number)
 	res = ImportResult{
 		Created: true, Added: versionNumbers(versions), Minimum: max(min(in.Minimum, active.Number), versions[0].number),
 		Latest: active.Number, MinEncryption: cmd.Context.Transit.MinEncryption,

@@ -11,18 +11,14 @@ import (
 )
 
 // configureFirstCopy gives a new key, whose newest version has the given number, the settings of its source.
-func (in *Import) configureFirstCopy(cluster *entity.Cluster, t *entity.TransitKey, newest uint32) {
-	switch awaited := max(in.Minimum, in.MinEncryption); {
-	case awaited > newest && cluster.Since6():
+func (in *Import) configureFirstCopy(t *entity.TransitKey, newest uint32) {
+	t.MinEncryption = in.MinEncryption
+	if awaited := max(in.Minimum, in.MinEncryption); awaited > newest {
 		// The rest of the import will retire these versions, so they must not protect anything meanwhile.
 		t.MinEncryption = awaited
-	case in.MinEncryption <= newest && cluster.Since5():
-		t.MinEncryption = in.MinEncryption
 	}
 
-	if cluster.Since7() {
-		t.Origin = storedOrigin(entity.KeyOrigin{Source: in.Source, MinEncryption: in.MinEncryption})
-	}
+	t.Origin = storedOrigin(entity.KeyOrigin{Source: in.Source, MinEncryption: in.MinEncryption})
 }
 
 // storedOrigin returns nil if there is nothing to record. A copy without a source keeps its imported minimum, so that
@@ -66,24 +62,21 @@ func (s *Service) planTransitUpdate(
 		return res, nil, err
 	}
 
-	since7 := s.store.View().Cluster().Since7()
 	origin := originOf(key)
 	res.MinEncryption = key.MinEncryption()
 	completes := incomplete(key) && res.Latest >= key.MinEncryption()
 	sameKey := len(res.Unchanged) > 0
 
 	switch {
-	case completes && since7:
+	case completes:
 		res.MinEncryption = in.MinEncryption
 		origin.MinEncryption = in.MinEncryption
-	case completes: // the state machine clears it
-		res.MinEncryption = 0
 	case sameKey && in.HasSource() && !incomplete(key):
 		origin = in.followSettings(tenant, key, &res)
 	}
 
 	changesSettings := completes || origin != originOf(key)
-	if changesSettings && since7 {
+	if changesSettings {
 		if cmd == nil {
 			cmd = &command.AddTransitVersions{Tenant: key.Context.Tenant, Name: in.Name}
 		}

@@ -142,20 +142,6 @@ func TestWideNames(t *testing.T) {
 	}
 }
 
-func TestTransitRecordsNeedVersion4(t *testing.T) {
-	t.Parallel()
-	w := testbed.New(t, testbed.Unfinalized)
-	ctx, e := t.Context(), w.Engine
-	for _, err := range []error{
-		testbed.Second(e.NamedKeys.CreateKey(ctx, w.Owner(), namedkeys.KeySpec{Name: "Upper", Context: "user-pii", Algorithm: "Ed25519"})),
-		testbed.Second(e.NamedKeys.CreateKey(ctx, w.Owner(), namedkeys.KeySpec{Name: "both", Context: "user-pii", Algorithm: "RSA-2048"})),
-		testbed.Second(e.Contexts.CreateContext(ctx, w.Owner(), contexts.ContextSpec{Name: strings.Repeat("a", 65)})),
-		testbed.Second(e.Tenants.ChangeSettings(ctx, w.Owner(), entity.Settings{ForbidTransitFormat: true}, "")),
-	} {
-		testbed.WantError(t, err, fault.Conflict, "finalise 4")
-	}
-}
-
 func TestTransitKeyConfig(t *testing.T) {
 	t.Parallel()
 	defer testbed.ExpectValues(t, "transit.configure")

@@ -39,7 +39,7 @@ func (s *Service) ConfigureKey(ctx context.Context, c *usecase.Call, name string
 		}
 
 		if in.RotationPeriod != nil {
-			days, seconds, err := s.rotationFields(*in.RotationPeriod)
+			days, seconds, err := rotationFields(*in.RotationPeriod)
 			if err != nil {
 				return nil, err
 			}
@@ -94,13 +94,13 @@ func checkMinimums(k *KeyInfo, decryption, encryption uint32) error {
 }
 
 // rotationFields returns a rotation period as it is stored: rounded up to whole days, and in seconds if that differs. A
-// period below an hour, and any period before protocol version 5, is only stored rounded.
-func (s *Service) rotationFields(period time.Duration) (days uint16, seconds uint32, _ error) {
+// period below an hour is only stored rounded.
+func rotationFields(period time.Duration) (days uint16, seconds uint32, _ error) {
 	const day = 24 * time.Hour
 	if period < 0 || period > contexts.MaxRotationDays*day {
 		return 0, 0, fault.BadField("auto_rotate_period", "must be between 0 and 3650 days")
 	}
-	if period >= time.Hour && period%day != 0 && s.store.View().Cluster().Since5() {
+	if period >= time.Hour && period%day != 0 {
 		seconds = uint32(period / time.Second) // #nosec G115 -- at most MaxRotationDays
 	}
 	return uint16((period + day - 1) / day), seconds, nil // #nosec G115 -- at most MaxRotationDays

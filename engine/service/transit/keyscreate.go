@@ -27,9 +27,6 @@ type KeySpec struct {
 	OnFirstUse bool
 }
 
-var errTransitNameReserved = fault.New(fault.Conflict, opTransitKey, "a key with this name was deleted, and the name is "+
-	"reserved until cluster protocol version 5 is finalized; choose another name, or ask an operator to finalize the upgrade")
-
 // CreateKey creates a transit key on behalf of an application. If a key with the name exists, including one that
 // a concurrent request has just created, it returns that key unchanged. A deleted key is set aside.
 func (s *Service) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) (KeyInfo, error) {
@@ -66,15 +63,8 @@ func (s *Service) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) 
 // newTransitRecords builds and checks the records of a new transit key, without versions. A symmetric key gets format 4
 // if its tenant forbids the transit format.
 func (s *Service) newTransitRecords(tenantID string, spec KeySpec) (keyref.TransitKey, error) {
-	view := s.store.View()
-	if !view.Cluster().Since4() {
-		return keyref.TransitKey{}, fault.NeedsVersion("engine.version", "transit keys require", 4)
-	}
 	if !entity.ValidContextName(spec.Name) {
 		return keyref.TransitKey{}, keyref.ErrKeyName
-	}
-	if old := view.Tenant(tenantID).Context(spec.Name); old != nil && old.TransitDeleted() && !view.Cluster().Since5() {
-		return keyref.TransitKey{}, errTransitNameReserved
 	}
 	t := &entity.TransitKey{Type: cmp.Or(spec.Type, entity.TransitAES256), Derived: spec.Derived, Convergent: spec.Convergent}
 	if t.Type == entity.TransitHMAC {
@@ -84,14 +74,11 @@ func (s *Service) newTransitRecords(tenantID string, spec KeySpec) (keyref.Trans
 	if err := t.Validate(); err != nil {
 		return keyref.TransitKey{}, fault.New(fault.Malformed, opTransitKey, err.Error())
 	}
-	days, seconds, err := s.rotationFields(spec.RotationPeriod)
+	days, seconds, err := rotationFields(spec.RotationPeriod)
 	if err != nil {
 		return keyref.TransitKey{}, err
 	}
 	t.RotationSeconds = seconds
-	if t.DerivesKeyPairs() && !view.Cluster().Since5() {
-		return keyref.TransitKey{}, fault.NeedsVersion(opTransitKey, "derived ed25519 keys require", 5)
-	}
 	if err := s.checkTransitFIPS(*t); err != nil {
 		return keyref.TransitKey{}, err
 	}
@@ -109,7 +96,7 @@ func (s *Service) newTransitRecords(tenantID string, spec KeySpec) (keyref.Trans
 	}
 	c.Algorithm, c.RotationDays = t.Type.Algorithm(), days
 	switch {
-	case !view.Tenant(tenantID).Record().EffectiveSettings().ForbidTransitFormat:
+	case !s.store.View().Tenant(tenantID).Record().EffectiveSettings().ForbidTransitFormat:
 		c.Format = entity.FormatTransit
 	case t.Derived:
 		return keyref.TransitKey{}, keyref.AlgorithmDisallowed("derived keys require the transit format, which the tenant forbids; " +

@@ -66,14 +66,10 @@ func olderVersion(p *keyuse.Plan, number uint32) (*keys.Version, error) {
 
 // spendTransitMessage counts a message in the transit format against its version's limit.
 func (s *Service) spendTransitMessage(ctx context.Context, p *keyuse.Plan, v *keys.Version) error {
-	switch {
-	case v.ID == p.Active.ID:
-	case p.TransitKey().Properties().Convergent:
+	if v.ID != p.Active.ID && p.TransitKey().Properties().Convergent {
 		// An older version serves lookups, which repeat earlier messages and so use no new nonces. Counting them would
 		// eventually block all lookups, and a rotation would not help.
 		return nil
-	case !s.store.View().Cluster().Since5():
-		return unselectable(v.Number, "the cluster has not finalized protocol version 5")
 	}
 	return s.encryption.SpendMessage(ctx, v)
 }

@@ -23,8 +23,8 @@ type departureFixture struct {
 
 const directoryUserID = "user_bob"
 
-func newDepartureFixture(t *testing.T, options ...testbed.Option) *departureFixture {
-	w := &departureFixture{Fixture: testbed.New(t, options...), directory: newFakeDirectory()}
+func newDepartureFixture(t *testing.T) *departureFixture {
+	w := &departureFixture{Fixture: testbed.New(t), directory: newFakeDirectory()}
 	w.provider, w.local = w.UseDirectory(w.directory), w.UserNamed("ada", entity.Owner, entity.Operator)
 	w.directory.User.Roles = []entity.Role{entity.Owner}
 	w.Propose(command.CreateUser{User: entity.User{
@@ -91,13 +91,6 @@ func TestDirectoryVerdictIsStored(t *testing.T) {
 		}
 		w.SkipAhead(users.DefaultOutageGrace)
 	}
-}
-
-func TestDirectoryVerdictNeedsVersion5(t *testing.T) {
-	t.Parallel()
-	w := newDepartureFixture(t, testbed.Unfinalized)
-	w.directory.User.Denied = "user"
-	w.checkDirectory(false)
 }
 
 func TestDepartedUserDoesNotCount(t *testing.T) {

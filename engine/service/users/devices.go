@@ -152,8 +152,7 @@ func (s *Service) DecideDevice(ctx context.Context, c *usecase.Call, code string
 			UserCode: d.UserCode, Tenant: u.Tenant, User: u.ID, Approve: approve, At: s.now().UnixMilli(),
 			Passkey: s.SessionPasskey(c.Subject.Session),
 		}
-		view := s.store.View()
-		if stored := view.Session(c.Subject.Session); stored != nil && view.Cluster().Since4() {
+		if stored := s.store.View().Session(c.Subject.Session); stored != nil {
 			cmd.SessionEnds = stored.ExpiresAt
 		}
 		return cmd, nil
@@ -212,7 +211,7 @@ func (s *Service) RedeemDevice(ctx context.Context, c *usecase.Call, hash, sessi
 // deviceSessionExpiry returns the expiry of the session that an approved device login creates. The new session never
 // outlives the approving session, so a user cannot stay logged in indefinitely by approving device logins.
 //
-// Cluster protocol versions before 4 do not record the approving session's expiry. With those versions, the limit is
+// An approval that was stored before cluster protocol version 4 lacks the approving session's expiry. Its limit is
 // the latest expiry among the user's sessions.
 func (s *Service) deviceSessionExpiry(d *entity.Device) int64 {
 	ends := d.SessionEnds

@@ -123,9 +123,6 @@ func directoryUsers(view usecase.View, d *DirectoryProvider) []*entity.User {
 // command.EndSessions would revoke.
 func usersWithPendingGrants(view usecase.View) map[string]bool {
 	ids := map[string]bool{}
-	if !view.Cluster().Since3() {
-		return ids
-	}
 	for _, i := range view.JoinInvitations() {
 		ids[i.CreatedBy] = true
 	}
@@ -172,10 +169,10 @@ func (d *DirectoryProvider) denial(u *DirectoryUser) fault.Cause {
 }
 
 // storeVerdict marks a user as departed if denied is not empty, and otherwise clears the mark. It returns the current
-// record, or nil if the write failed or the user was deleted. It does nothing before cluster protocol version 5.
+// record, or nil if the write failed or the user was deleted.
 func (s *Service) storeVerdict(ctx context.Context, u *entity.User, denied fault.Cause) (*entity.User, error) {
 	departed, action := denied != "", rbac.MarkReturned
-	if u.Departed == departed || !s.store.View().Cluster().Since5() {
+	if u.Departed == departed {
 		return u, nil
 	}
 	if departed {

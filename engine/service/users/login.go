@@ -157,7 +157,7 @@ func (s *Service) checkPassword(ctx context.Context, u *entity.User, pass []byte
 			return passwordCheck{}, err
 		}
 		if got.Valid {
-			got.NeedsRehash = got.NeedsRehash || i > 0 && s.base.Since3()
+			got.NeedsRehash = got.NeedsRehash || i > 0
 			break
 		}
 	}
@@ -182,9 +182,7 @@ func (s *Service) rehash(ctx context.Context, u *entity.User, pass []byte) {
 }
 
 func (s *Service) hashPassword(ctx context.Context, pass []byte) (string, error) {
-	// Normalize the password only if the cluster protocol version is at least 3, because older nodes compare passwords
-	// without Unicode normalization.
-	if prepared, err := password.Prepare(pass); err == nil && s.base.Since3() {
+	if prepared, err := password.Prepare(pass); err == nil {
 		defer clear(prepared)
 		pass = prepared
 	}

@@ -28,16 +28,12 @@ var passkeyAlgorithms = []algs.Name{algs.ECDSAP256, algs.Ed25519, algs.RSAPKCS12
 var ErrNoPasskeys = fault.New(fault.Conflict, "engine.passkey", "passkeys are not configured; set "+
 	"sign_in.base_url on every node to a shared DNS name with a certificate that browsers trust")
 
-// RequirePasskeySupport returns an error if this node or cluster cannot use passkeys.
+// RequirePasskeySupport returns an error if this node cannot use passkeys.
 func (s *Service) RequirePasskeySupport() error {
-	switch {
-	case s.base.RelyingParty() == "":
+	if s.base.RelyingParty() == "" {
 		return ErrNoPasskeys
-	case !s.base.Since3():
-		return fault.NeedsVersion("engine.passkey", "passkeys require", 3)
-	default:
-		return nil
 	}
+	return nil
 }
 
 // SessionPasskey returns the ID of the passkey that authenticated a session, or "".
@@ -201,9 +197,6 @@ type PasskeyProof struct {
 	User       string // the user ID stored in the passkey
 	Credential []byte
 	Challenge  [32]byte // SHA-256 hash of the challenge
-	// Undated means that the challenge lacks its issue time, so the response could be of any age. Release 1.4.0 issues
-	// such challenges, and they are accepted until cluster protocol version 7 is finalized.
-	Undated bool
 	// RequiredUser, if set, is the ID of the only user whose passkey is accepted.
 	RequiredUser string
 	// Synced is the response's backup eligibility flag. It is authentic only if Verify succeeds.
@@ -266,7 +259,7 @@ func (s *Service) FinishPasskeyLogin(ctx context.Context, c *usecase.Call, in *P
 		now := s.now().UnixMilli()
 		err := s.base.Commit(ctx, c, command.UsePasskey{
 			Tenant: u.Tenant, User: u.ID, Passkey: k.ID, Counter: counter,
-			Synced:  in.Synced && !k.Synced && s.store.View().Cluster().Since4(),
+			Synced:  in.Synced && !k.Synced,
 			Answer:  entity.PasskeyAssertion{Challenge: in.Challenge, At: now},
 			Session: entity.Session{Hash: session, CreatedAt: now, ExpiresAt: ends, Provider: providerPasskey, Source: c.Source},
 		})
@@ -331,8 +324,6 @@ func (s *Service) checkPasskey(u *entity.User, in *PasskeyProof) (*entity.Passke
 	case err != nil:
 		return nil, 0, signInDenied(fault.CauseOf(err))
 	case k.HasSigned(in.Challenge):
-		return nil, 0, signInDenied(causeReplay)
-	case in.Undated && s.store.View().Cluster().Since7():
 		return nil, 0, signInDenied(causeReplay)
 	case k.Cloned(counter):
 		return nil, 0, signInDenied(causeCounter)

@@ -219,7 +219,7 @@ func (s *Service) Touch(stored *entity.Session) {
 	now := s.now()
 	// If the recorded time of last use is in the future, the session would not time out when idle, so overwrite that
 	// time now.
-	wrong := entity.FutureDated(stored.SeenAt, now.UnixMilli()) && s.store.View().Cluster().Since4()
+	wrong := entity.FutureDated(stored.SeenAt, now.UnixMilli())
 	firstUse := stored.IsCredential() && stored.SeenAt == 0 // shows an administrator that a new credential has been deployed
 	if now.UnixMilli()-stored.LastSeen() < touchInterval.Milliseconds() && !wrong && !firstUse {
 		return
