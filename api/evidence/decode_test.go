@@ -1,13 +1,14 @@
 package evidence
 
 import (
+	"bytes"
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"reflect"
 	"testing"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/audit"
 )
 
 func TestDecodeRecordAgreesWithJSON(t *testing.T) {
@@ -31,20 +32,25 @@ func TestDecodeRecordAgreesWithJSON(t *testing.T) {
 	}
 }
 
-// Released verifiers ask for a newer release if the version is not 1, but report an unknown field as tampering.
-func TestExportVersionShowsNewFields(t *testing.T) {
+func TestExportVersions(t *testing.T) {
 	t.Parallel()
-	for version, index := range map[int]uint64{1: 0, 2: 9} {
-		a := newFakeAppliance(t, map[string]int{"node-1": 2})
-		receipt, err := a.nodes["node-1"].log.Append(&audit.Record{Action: "user.roles", Result: audit.Success, CommitIndex: index})
-		check(t, err)
-		a.nodes["node-1"].size = int(receipt.Sequence)
-		a.sign(t)
-		dir := filepath.Join(t.TempDir(), "export")
-		_, err = Write(t.Context(), a, dir, Export{})
-		check(t, err)
-		if r := verified(t, dir); r.Manifest.Version != version || r.Verdict == Tampered {
-			t.Errorf("version %d, want %d: %s", r.Manifest.Version, version, r)
-		}
+	a := newFakeAppliance(t, map[string]int{"node-1": 2})
+	dir := filepath.Join(t.TempDir(), "export")
+	_, err := Write(t.Context(), a, dir, Export{})
+	check(t, err)
+	written := verified(t, dir)
+	if written.Manifest.Version != 2 || written.Verdict == Tampered {
+		t.Fatalf("got version %d, want an intact export of version 2: %s", written.Manifest.Version, written)
+	}
+
+	path := filepath.Join(dir, manifestName)
+	text, err := os.ReadFile(path)
+	check(t, err)
+	body, _, _ := bytes.Cut(text, []byte(hashMember))
+	body = bytes.Replace(body, []byte(`"v": 2`), []byte(`"v": 1`), 1)
+	check(t, os.WriteFile(path, []byte(string(body)+hashTrailer(body)), 0o600))
+
+	if stored := verified(t, dir); stored.Manifest.Version != 1 || stored.Verdict != written.Verdict {
+		t.Errorf("got version %d, want version 1 with the same verdict: %s", stored.Manifest.Version, stored)
 	}
 }

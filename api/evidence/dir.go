@@ -31,9 +31,8 @@ const (
 	tempSuffix     = ".new" // marks a file being written
 
 	manifestFormat = "cryptoserve-audit"
-	// since4Version is the version of an export whose logs have fields of cluster protocol version 4. Earlier releases
-	// reject it, instead of reporting those fields as tampering. Other exports have version 1.
-	since4Version = 2
+	// manifestVersion is the version of new exports. Stored exports can have version 1, which has the same format.
+	manifestVersion = 2
 	// hashMember is the JSON text that starts the manifest's last field. That field holds the SHA-256 of all preceding
 	// bytes.
 	hashMember = ",\n  \"hash\": \""
@@ -123,7 +122,7 @@ func (f exportDir) readManifest() (*Manifest, error) {
 	if err := json.Unmarshal(text, m); err != nil || m.Format != manifestFormat {
 		return nil, errInvalidManifest
 	}
-	if m.Version != 1 && m.Version != since4Version {
+	if m.Version != 1 && m.Version != manifestVersion {
 		return nil, fmt.Errorf("unsupported export version %d; verify it with the newer release that created it", m.Version)
 	}
 	var whole struct {
@@ -159,7 +158,7 @@ func (f exportDir) writeManifest(m *Manifest) error {
 		return err
 	}
 
-	m.Version, m.Format = max(m.Version, 1), manifestFormat
+	m.Version, m.Format = manifestVersion, manifestFormat
 	text, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return err

@@ -319,12 +319,6 @@ func (x *exporter) fetchLines(ctx context.Context, l *Part, last uint64) (first,
 				return 0, 0, err
 			}
 		}
-		if x.manifest.Version != since4Version && audit.HasSince4(lines) {
-			x.manifest.Version = since4Version
-			if err := x.dir.writeManifest(x.manifest); err != nil { // first, in case the export is interrupted
-				return 0, 0, err
-			}
-		}
 		if err := w.write(lines); err != nil {
 			return 0, 0, err
 		}

@@ -101,7 +101,7 @@ func (s *Server) listAuditLogs(x *exchange) error {
 var ndjson = []string{"application/x-ndjson"}
 
 func (s *Server) getAuditLines(x *exchange) error {
-	query := auditquery.LinesRequest{Version3: parsesOnlyVersion3(x.r)}
+	var query auditquery.LinesRequest
 	err := parseQuery(x.r.URL.RawQuery, &queryParams{
 		texts:   map[string]*string{"node": &query.Node},
 		numbers: map[string]*uint64{"after": &query.After, "last": &query.Last},

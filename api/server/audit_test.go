@@ -176,26 +176,3 @@ func TestCachedLogFileIsNotOverwritten(t *testing.T) {
 		}
 	}
 }
-
-// TestAuditLinesForReleasedClients checks that the Go client of release 1.1.0 gets no line that it cannot parse.
-func TestAuditLinesForReleasedClients(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	f.mustRun(rotatePII)
-	for _, test := range []struct {
-		accept, agent string
-		changes       bool
-	}{
-		{"application/json, application/problem+json", "cryptoserve/devel", false},
-		{"application/json, application/problem+json", "python-httpx/0.28", true},
-		{"application/x-ndjson, application/problem+json", "cryptoserve/devel", true},
-	} {
-		a := f.run("GET /api/v1/audit/lines?node=node_1", func(r *http.Request) {
-			r.Header.Set("Accept", test.accept)
-			r.Header.Set("User-Agent", test.agent)
-		})
-		if a.StatusCode != http.StatusOK || bytes.Contains(a.body, []byte(`"changes":`)) != test.changes {
-			t.Errorf("%+v: got %s: %s, want 200 (with changes: %v)", test, a.Status, a.body, test.changes)
-		}
-	}
-}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"slices"
 	"time"
 )
 
@@ -63,7 +62,17 @@ func (q LinesQuery) Withhold(lines []byte) []byte {
 		return lines
 	}
 	s := newSearch(&Query{Tenant: q.Tenant, Appliance: q.Appliance})
-	return withhold(lines, func(line []byte) bool { return s.visible(line) || IsTally(line) })
+
+	seen := make([]byte, 0, len(lines))
+	for line := range bytes.Lines(lines) {
+		if s.visible(line) || IsTally(line) {
+			seen = append(seen, line...)
+			continue
+		}
+		seen = append(seen, line[:bytes.Index(line, []byte(lineSynced))]...)
+		seen = append(seen, line[bytes.LastIndex(line, []byte(lineHash)):]...)
+	}
+	return seen
 }
 
 // linesUpTo returns the leading lines whose sequence numbers do not exceed the given one.
@@ -76,35 +85,6 @@ func linesUpTo(lines []byte, last uint64) []byte {
 		end += bytes.IndexByte(lines[end:], '\n') + 1
 	}
 	return lines[:end]
-}
-
-// since4Members are the record fields that releases before cluster protocol version 4 cannot parse.
-var since4Members = [][]byte{
-	[]byte(`,"changes":`), []byte(`,"commit_index":`), []byte(`,"credential":`), []byte(`,"workload":`),
-}
-
-// WithholdSince4 withholds the records that releases before cluster protocol version 4 cannot parse.
-func WithholdSince4(lines []byte) []byte {
-	return withhold(lines, func(line []byte) bool { return !HasSince4(line) })
-}
-
-// HasSince4 reports whether any of the lines has a field that releases before cluster protocol version 4 cannot parse.
-func HasSince4(lines []byte) bool {
-	return slices.ContainsFunc(since4Members, func(member []byte) bool { return bytes.Contains(lines, member) })
-}
-
-// withhold reduces each record that is not visible to its sequence number and hash.
-func withhold(lines []byte, visible func(line []byte) bool) []byte {
-	seen := make([]byte, 0, len(lines))
-	for line := range bytes.Lines(lines) {
-		if visible(line) {
-			seen = append(seen, line...)
-			continue
-		}
-		seen = append(seen, line[:bytes.Index(line, []byte(lineSynced))]...)
-		seen = append(seen, line[bytes.LastIndex(line, []byte(lineHash)):]...)
-	}
-	return seen
 }
 
 // Extent is the range of records that covers a time interval, from the first record at or after its start to the last

@@ -25,8 +25,6 @@ type NodeExtent struct {
 type LinesRequest struct {
 	Node        string
 	After, Last uint64
-	// Version3 withholds the records that have fields from later cluster protocol versions.
-	Version3 bool
 }
 
 var (
@@ -134,9 +132,6 @@ func (s *Service) auditLines(ctx context.Context, c *usecase.Call, req LinesRequ
 	lines, err := s.readLines(ctx, req.Node, q)
 	if err != nil {
 		return nil, err
-	}
-	if req.Version3 {
-		lines = audit.WithholdSince4(lines)
 	}
 	// Authorize again, because the caller's permissions may have changed during the read.
 	if err := s.recheckScope(c, in); err != nil {
