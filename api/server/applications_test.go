@@ -183,8 +183,8 @@ func TestRegisterExplicitly(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	const automatic = `{"app_name":"blog","contexts":["user-pii"]`
-	for _, c := range []struct{ field, agent string }{{"", "curl/8"}, {`,"explicit":true`, "curl/8"}, {"", "cryptoserve/1"}} {
-		a := f.do(t, "POST", registerPath, automatic+c.field+"}", func(r *http.Request) { r.Header.Set("User-Agent", c.agent) })
+	for _, field := range []string{"", `,"explicit":true`} {
+		a := f.do(t, "POST", registerPath, automatic+field+"}")
 		f.do(t, "DELETE", "/api/v1/applications/"+decodeResponse[wire.RegisterResponse](t, a, http.StatusOK).AppID, "")
 		if a := f.do(t, "POST", registerPath, automatic+"}"); a.StatusCode != http.StatusConflict {
 			t.Errorf("automatic registration after a deletion: %s", a.Status)

@@ -175,9 +175,7 @@ func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) erro
 	}
 	found, err := s.config.Engine.Applications.RegisterApplication(x.r.Context(), &x.call, applications.RegisterSpec{
 		Name: in.AppName, Team: in.Team, Environment: in.Environment, Contexts: in.Contexts,
-		Description: in.Description, ClientKey: clientKey,
-		// Released CLIs do not send the field.
-		Explicit: in.Explicit || strings.HasPrefix(x.r.UserAgent(), "cryptoserve/"),
+		Description: in.Description, ClientKey: clientKey, Explicit: in.Explicit,
 	})
 	if err != nil {
 		return err
