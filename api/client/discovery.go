@@ -87,8 +87,8 @@ func (d *discovery) due() bool {
 	return next == nil || !time.Now().Before(*next)
 }
 
-// learn adopts the addresses in a response from a server. A response without valid addresses, such as that of an older
-// node or a proxy's error page, changes nothing.
+// learn adopts the addresses in a response from a server. A response without valid addresses, such as a proxy's
+// error page, changes nothing.
 func (d *discovery) learn(from string, h http.Header) {
 	values := h[wire.ServersHeader]
 	servers, err := baseURLs(strings.FieldsFunc(strings.Join(values, ","), func(r rune) bool { return r == ',' }))

@@ -167,7 +167,7 @@ func TestDiscovery(t *testing.T) {
 		}
 	})
 	for name, edit := range map[string]func(*sites){
-		"older node": func(s *sites) { s.header = nil },
+		"no header":  func(s *sites) { s.header = nil },
 		"no TLS":     func(s *sites) { s.withoutTLS = true },
 		"plain HTTP": func(s *sites) { s.header = []string{"http://c,https://b"} },
 		"too many":   func(s *sites) { s.header = []string{serverList(strings.Repeat("b", maxLearned+1))} },

@@ -45,7 +45,7 @@ type Error struct {
 	RequestID string // identifies the request in the server and audit logs
 	Retryable bool   // the same request may succeed later
 	Fields    []wire.ProblemField
-	// NextStep is the part of Detail that suggests a fix, if any. Nodes before release 1.5.0 do not set it.
+	// NextStep is the part of Detail that suggests a fix, if any.
 	NextStep string
 	// Reason states why a signed credential was rejected, such as "wrong-audience". It is otherwise empty.
 	Reason string

@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
 	"iter"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -62,9 +60,6 @@ func paginate[R, T any](
 				path += "&" + filters
 			}
 			answer, err := get[R](ctx, c, endpoint{path, from.err})
-			if *p == (Page{}) && pagingUnsupported(err) {
-				answer, err = get[R](ctx, c, from)
-			}
 			if err != nil {
 				var none T
 				yield(none, err)
@@ -103,11 +98,4 @@ func (p *Page) query(size int) string {
 		return "?" + values.Encode() + "&" + strings.NewReplacer(" ", "+", "#", "%23").Replace(p.Filter)
 	}
 	return "?" + values.Encode()
-}
-
-// pagingUnsupported reports whether err means that the node rejected the pagination parameters. Releases that predate
-// pagination do so.
-func pagingUnsupported(err error) bool {
-	var apiErr *Error
-	return errors.As(err, &apiErr) && apiErr.Status == http.StatusBadRequest
 }

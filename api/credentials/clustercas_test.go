@@ -14,7 +14,7 @@ func TestWithClusterCAs(t *testing.T) {
 	}{
 		"new CA":         {trusted: "proxy", reported: "text\n" + ca, want: ca + "proxy"},
 		"known CA":       {trusted: ca, reported: ca, want: ca},
-		"older node":     {trusted: ca, want: ca},
+		"none reported":  {trusted: ca, want: ca},
 		"system roots":   {reported: ca},
 		"failed request": {trusted: ca, want: ca, err: io.EOF},
 	} {

@@ -68,9 +68,9 @@ type App struct {
 	// Server and CA tell the application how to reach the appliance.
 	Server string `json:"server,omitempty"`
 	CA     string `json:"ca,omitempty"`
-	// Servers lists the base URLs of all nodes and standbys when the file was written. Released SDKs ignore it.
+	// Servers lists the base URLs of all nodes and standbys when the file was written.
 	Servers []string `json:"servers,omitempty"`
-	// ClientKey, if set, is used instead of the tokens, which are then only for released SDKs.
+	// ClientKey, if set, is used instead of the tokens.
 	ClientKey *ClientKey `json:"client_key,omitempty"`
 	// Contexts and ServerURL are stored only for the benefit of upstream CryptoServe's SDK.
 	Contexts  []string `json:"contexts,omitempty"`

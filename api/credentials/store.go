@@ -8,8 +8,8 @@
 //
 // A file is replaced atomically. A process that updates one holds an flock on FILE.lock, after resolving symbolic links.
 //
-// Released SDKs, the Python SDK and upstream CryptoServe share these files, so the formats, the names and the lock
-// protocol must not change. Applications should use package sdk or client.TokenFile rather than this package.
+// The previous release, the Python SDK and upstream CryptoServe share these files, so the formats, the names and the
+// lock protocol must not change. Applications should use package sdk or client.TokenFile rather than this package.
 package credentials
 
 import (

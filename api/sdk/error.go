@@ -72,8 +72,8 @@ func (e *hintError) Error() string {
 	text := e.error.Error()
 	if apiErr, ok := errors.AsType[*client.Error](e.error); ok {
 		superseded := apiErr.Reason == "revoked" || apiErr.Reason == "application-disabled"
-		if advice := nodeAdvice(apiErr); superseded && advice != "" {
-			text = strings.Replace(text, "; "+advice, "", 1)
+		if superseded && apiErr.NextStep != "" {
+			text = strings.Replace(text, "; "+apiErr.NextStep, "", 1)
 		}
 	}
 	return text + ": " + e.hint
@@ -84,16 +84,6 @@ func (e *hintError) Unwrap() error { return e.error }
 var settingNames = client.SettingNames{
 	Server: "the server address", CA: "CRYPTOSERVE_CA (or 'cryptoserve login --ca FILE')",
 	Timeout: "Config.Client.Timeout and the context's deadline",
-}
-
-// nodeAdvice returns the fix that the node suggests, or "".
-func nodeAdvice(e *client.Error) string {
-	if e.NextStep != "" {
-		return e.NextStep
-	}
-
-	_, advice, _ := strings.Cut(e.Detail, "; ") // the wording of releases before 1.5.0
-	return advice
 }
 
 // withHint appends a suggested fix to err, unless err already has one.
@@ -109,7 +99,7 @@ func withHint(err error) error {
 			return err // the detail already names the fix
 		}
 		// After a 401 response, only the SDK knows how to replace its credential.
-		if nodeAdvice(apiErr) != "" && apiErr.Status != http.StatusUnauthorized {
+		if apiErr.NextStep != "" && apiErr.Status != http.StatusUnauthorized {
 			return err
 		}
 		if kind := apiErr.Kind(); kind != nil {

@@ -30,8 +30,8 @@ func TestEveryKindHasAnAlias(t *testing.T) {
 }
 
 func TestAdviceIsGivenOnce(t *testing.T) {
-	for detail, want := range map[string]bool{"permission denied": true, "permission denied; ask for a role": false} {
-		err := withHint(withHint(&Error{Status: 403, Code: ErrForbidden.Code(), Detail: detail}))
+	for nextStep, want := range map[string]bool{"": true, "ask for a role": false} {
+		err := withHint(withHint(&Error{Status: 403, Code: ErrForbidden.Code(), Detail: "permission denied", NextStep: nextStep}))
 		if got := strings.Count(err.Error(), ErrForbidden.Advice()); got > 1 || (got == 1) != want {
 			t.Errorf("got %v, want the advice at most once (present: %v)", err, want)
 		}
@@ -44,16 +44,9 @@ func TestExactHintReplacesGeneralAdvice(t *testing.T) {
 		"revoked":              "problem (HTTP 401): hint",
 		"tenant-disabled":      "problem; fix (HTTP 401): hint",
 	} {
-		err := &hintError{&Error{Status: 401, Reason: reason, Detail: "problem; fix"}, "hint"}
+		err := &hintError{&Error{Status: 401, Reason: reason, Detail: "problem; fix", NextStep: "fix"}, "hint"}
 		if got := err.Error(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-	}
-}
-
-func TestNextStepReplacesGeneralAdvice(t *testing.T) {
-	err := withHint(&Error{Status: 403, Code: ErrForbidden.Code(), Detail: "Denied. Ask for a role.", NextStep: "Ask for a role."})
-	if strings.Contains(err.Error(), ErrForbidden.Advice()) {
-		t.Errorf("got %v, want only the node's advice", err)
 	}
 }

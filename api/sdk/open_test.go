@@ -36,7 +36,7 @@ type fakeNode struct {
 	ended      bool          // refresh tokens from earlier registrations are revoked
 	nodes      []string
 	cas        string // the CAs that the cluster reports
-	clientKeys bool   // otherwise the node rejects the client_key field, as released nodes do
+	clientKeys bool   // otherwise the node registers no key, as for an application that has too many
 }
 
 func newFakeNode(t *testing.T) *fakeNode {
@@ -88,11 +88,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		var keyID string
-		if in.ClientKey != nil {
-			if !n.clientKeys {
-				writeProblem(w, http.StatusBadRequest, "malformed-request")
-				return
-			}
+		if in.ClientKey != nil && n.clientKeys {
 			keyID = fmt.Sprintf("key-%d", n.registered+1)
 		}
 		n.registered++

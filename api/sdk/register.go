@@ -79,12 +79,11 @@ func (c *Config) register(
 	}
 	saved.Server = session.Server
 	saved.CA = c.savedCAs(ctx, developer, session.CA)
-	saved.Server = saved.Nodes() // released SDKs read only this member
 	path, err := saveTokens(store, saved)
 	if err != nil {
 		return nil, fmt.Errorf("save tokens: %w", err)
 	}
-	settings.Server = saved.Server
+	settings.Server = saved.Nodes()
 	settings.UseApp(path, saved)
 	if app, err = c.authenticate(ctx, settings, login); err != nil {
 		return nil, err
@@ -120,10 +119,6 @@ func (c *Config) requestCredential(ctx context.Context, developer *client.Client
 		ClientKey: &wire.NewClientKey{PublicKey: base64.StdEncoding.EncodeToString(public), Name: host},
 	}
 	registered, err := developer.Register(ctx, request)
-	if errors.Is(err, client.ErrMalformed) { // released nodes reject the client_key field
-		request.ClientKey = nil
-		registered, err = developer.Register(ctx, request)
-	}
 	if errors.Is(err, client.ErrForbidden) {
 		// An administrator can grant a context only to an application that exists, so create it without grants.
 		created, createErr := developer.CreateApplication(ctx, wire.CreateApplicationRequest{

@@ -41,9 +41,9 @@ type keySlot struct {
 	deniedUntil time.Time  // no key is requested before this time
 }
 
-// keyRequest requests a message key from a node. With ifAvailable, a node that cannot issue the key responds with
+// keyRequest requests a message key from a node. With IfAvailable, a node that cannot issue the key responds with
 // status 204, which yields a zero response, instead of auditing a denial.
-type keyRequest func(messages int, ifAvailable bool) (wire.MessageKeyResponse, error)
+type keyRequest func(messages int) (wire.MessageKeyResponse, error)
 
 // acquire returns a message key that can process at least one more message. If necessary, it requests a new key through
 // the "ask" callback. It returns nil if no key is available, and the caller must then send the message to a node.
@@ -62,10 +62,7 @@ func (l *keySlot) acquire(clock func() time.Time, ask keyRequest) (*messageKey, 
 	case before != nil && now.Before(before.expires):
 		l.messages = min(2*l.messages, maxMessages)
 	}
-	resp, err := ask(l.messages, true)
-	if errors.Is(err, client.ErrMalformed) { // nodes of earlier releases reject the if_available field
-		resp, err = ask(l.messages, false)
-	}
+	resp, err := ask(l.messages)
 	if err == nil && resp.Messages == 0 ||
 		errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrAlgorithmDisallowed) || errors.Is(err, client.ErrNotFound) {
 		// The node issued no message key, but that is not an error: the caller falls back to sending the message to a
@@ -102,9 +99,9 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 		return r.Data, r.Err
 	}
 	l, _ := a.keys.seal.slot(contextName)
-	key, err := l.acquire(a.now, func(messages int, ifAvailable bool) (wire.MessageKeyResponse, error) {
+	key, err := l.acquire(a.now, func(messages int) (wire.MessageKeyResponse, error) {
 		return a.client.MessageKey(ctx, wire.MessageKeyRequest{
-			Context: contextName, Messages: messages, IfAvailable: ifAvailable,
+			Context: contextName, Messages: messages, IfAvailable: true,
 		})
 	})
 	switch {
@@ -131,13 +128,13 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 	if !known {
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
-	key, err := l.acquire(a.now, func(messages int, ifAvailable bool) (wire.MessageKeyResponse, error) {
+	key, err := l.acquire(a.now, func(messages int) (wire.MessageKeyResponse, error) {
 		head, _, ok := splitFrame(ciphertext)
 		if !ok {
 			return wire.MessageKeyResponse{}, client.ErrForbidden // this ciphertext cannot be decrypted locally
 		}
 		resp, err := a.client.OpenMessageKey(ctx, wire.OpenMessageKeyRequest{
-			Context: contextName, Head: head, Messages: messages, IfAvailable: ifAvailable,
+			Context: contextName, Head: head, Messages: messages, IfAvailable: true,
 		})
 		resp.Head = bytes.Clone(head)
 		return resp, err

@@ -44,10 +44,6 @@ func (l *keyServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case in.IfAvailable && l.refuse == "not available":
 		w.WriteHeader(http.StatusNoContent)
-	case in.IfAvailable && l.refuse == "released node":
-		writeProblem(w, http.StatusBadRequest, "malformed-request")
-	case strings.Contains(r.URL.Path, "message-key") && l.refuse == "released node":
-		writeProblem(w, http.StatusForbidden, "forbidden")
 	case strings.Contains(r.URL.Path, "message-key") && l.refuse != "":
 		writeProblem(w, http.StatusForbidden, l.refuse)
 	case strings.HasSuffix(r.URL.Path, "/message-key"):
@@ -137,7 +133,7 @@ func TestExpiredKeyIsDropped(t *testing.T) {
 // TestSealFallsBackWithoutMessageKeys checks that Seal encrypts on the node when message keys are denied, and backs off
 // before requesting one again.
 func TestSealFallsBackWithoutMessageKeys(t *testing.T) {
-	for _, code := range []string{"forbidden", "algorithm-disallowed", "not-found", "not available", "released node"} {
+	for _, code := range []string{"forbidden", "algorithm-disallowed", "not-found", "not available"} {
 		app, l, now := newKeyApp(t)
 		l.refuse = code
 		for range 3 {

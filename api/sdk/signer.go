@@ -69,8 +69,7 @@ func (a *App) Signer(ctx context.Context, key string) (crypto.Signer, error) {
 // hashNames maps hashes to their API names.
 var hashNames = map[crypto.Hash]string{crypto.SHA256: "SHA-256", crypto.SHA384: "SHA-384", crypto.SHA512: "SHA-512"}
 
-// padding returns the padding field for an RSA key. It is empty for the key's default, because version 1.3 of the
-// server rejects the field.
+// padding returns the padding field for an RSA key. It is empty for the key's default.
 func (s signer) padding(opts crypto.SignerOpts) (string, error) {
 	algorithm := s.version.Algorithm
 	pss, wantsPSS := opts.(*rsa.PSSOptions)
@@ -93,7 +92,6 @@ func (s signer) padding(opts crypto.SignerOpts) (string, error) {
 
 // request returns the sign request for the options, or an error if it cannot express them.
 func (s signer) request(digest []byte, opts crypto.SignerOpts) (req wire.SignRequest, err error) {
-	// Unlike version, key_id is accepted by servers that cannot select a version.
 	req = wire.SignRequest{Key: s.name, KeyID: s.version.KeyID, Message: digest}
 	if opts != nil && opts.HashFunc() != 0 {
 		req.Prehashed, req.Hash = true, hashNames[opts.HashFunc()]

@@ -8,8 +8,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// Version 1.3 of the server rejects the fields padding and version.
-func TestSignerSendsNewFieldsOnlyWhenNeeded(t *testing.T) {
+func TestSignerOmitsTheDefaultPadding(t *testing.T) {
 	t.Parallel()
 	pss := &rsa.PSSOptions{Hash: crypto.SHA256}
 	for _, c := range []struct {

@@ -5,6 +5,7 @@ import json
 import os
 import pwd
 import time
+from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from types import SimpleNamespace
@@ -160,16 +161,18 @@ def test_token_variable_comes_last(signed_in: Path, monkeypatch: pytest.MonkeyPa
     assert credential(CryptoServe("unsaved", server_url="https://a", ca=OTHER_CA)) == "token variable"
 
 
-def test_registration_with_released_node(signed_in: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """If the node does not know client keys, registration saves tokens only."""
+def test_registration_without_client_key(signed_in: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """If the node registers no client key, registration saves tokens only."""
     send = run.Blocking._send
 
-    def released(runner: run.Blocking, todo: Exchange) -> Answer:
+    def without_key(runner: run.Blocking, todo: Exchange) -> Answer:
         if b"client_key" in todo.content:
-            return Answer(400, {"content-type": "application/problem+json"}, b'{"code": "malformed-request"}')
+            request = json.loads(todo.content)
+            del request["client_key"]
+            todo = replace(todo, content=json.dumps(request).encode())
         return send(runner, todo)
 
-    monkeypatch.setattr(run.Blocking, "_send", released)
+    monkeypatch.setattr(run.Blocking, "_send", without_key)
     crypto = CryptoServe("unkeyed", contexts=["user-pii"])
     assert "client_key" not in members(file_of(crypto))
     works(crypto)

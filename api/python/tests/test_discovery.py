@@ -83,7 +83,7 @@ def test_only_a_load_balancer() -> None:
 
 @pytest.mark.parametrize("header", [None, f"http://b,{C}", f"https://user@b,{C}", ",".join([C] * 65)])
 def test_unusable_header(header: Optional[str]) -> None:
-    """A client learns nothing from an older node or an invalid list."""
+    """A client learns nothing from a missing or invalid list."""
     with pytest.raises(CryptoServeError):
         Sites(Client(), serving=C, standby=A, header=header).call()
 

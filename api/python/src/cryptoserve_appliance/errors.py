@@ -347,8 +347,7 @@ def _advised(
         hint = hint.replace(word, name or word)
     error = kind(text, hint=hint)
 
-    # Nodes before release 1.5.0 send no next_step. Their advice follows a semicolon.
-    has_advice = bool(document.get("next_step")) or "; " in clean(document.get("detail"))
+    has_advice = bool(document.get("next_step"))
     if has_advice and not isinstance(error, AuthenticationError):  # only the SDK knows its kind of credential
         error.args = (text,)
     return error

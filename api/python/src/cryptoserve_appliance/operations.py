@@ -441,6 +441,6 @@ def _named(algorithm: str, functions: Dict[str, Callable[..., Any]], common: str
 
 
 def _signing_body(data: bytes, key: str, padding: Optional[str], version: Optional[int]) -> Dict[str, Any]:
-    """Omits the options that are not set, because older servers reject them."""
+    """Omits the options that are not set."""
     body = {"key": key, "message": text_of(octets(data, "data")), "padding": padding, "version": version}
     return {name: value for name, value in body.items() if value is not None}

@@ -16,7 +16,6 @@ from .errors import (
     ConflictError,
     CryptoServeError,
     CryptoServeRegistrationError,
-    MalformedRequestError,
     TokenRefreshError,
 )
 from .protocol import Protocol, Steps
@@ -87,11 +86,7 @@ def register(
     request = wanted.copy()
     request["client_key"] = key
     with suppress(AuthorizationError):
-        try:
-            return (yield from _register(protocol, request, session))
-        except MalformedRequestError:  # nodes of earlier releases reject the client_key field
-            request = wanted
-            return (yield from _register(protocol, request, session))
+        return (yield from _register(protocol, request, session))
     # An administrator can grant a context only to an application that exists.
     bare: wire.CreateApplicationRequest = {
         "name": wanted["app_name"],

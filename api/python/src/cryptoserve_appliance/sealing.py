@@ -18,7 +18,7 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from . import calls, wire
-from .errors import AuthorizationError, DecryptionError, MalformedRequestError, NotFoundError
+from .errors import AuthorizationError, DecryptionError, NotFoundError
 from .protocol import Protocol, Steps
 
 NONCE = 12
@@ -151,13 +151,10 @@ class Keys:
         messages = min(last.messages * (1 + last.spent), MOST_MESSAGES) if last else FIRST_MESSAGES
         began = time.monotonic()
         call: Any = calls.open_message_key if head else calls.message_key
-        body: Dict[str, Any] = {"context": context, "messages": messages}
+        body: Dict[str, Any] = {"context": context, "messages": messages, "if_available": True}
         if head:
             body["head"] = base64.b64encode(head).decode()
-        try:
-            answer = yield from protocol.call(call({**body, "if_available": True}))
-        except MalformedRequestError:  # nodes of earlier releases reject the if_available field
-            answer = yield from protocol.call(call(body))
+        answer = yield from protocol.call(call(body))
         if answer is None:
             return None
         ends = began + min(answer["seconds"], self._seconds)
