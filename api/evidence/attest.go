@@ -69,9 +69,7 @@ func (x *exporter) listLogs(ctx context.Context) (logs wire.AuditLogsResponse, e
 		return x.AuditLogs(ctx, x.From, x.To)
 	}
 	var a attestation
-	if a.AuditAttestation, err = from.AuditAttestation(ctx, x.From, x.To); hasStatus(err, http.StatusNotFound) { // an earlier release
-		return x.AuditLogs(ctx, x.From, x.To)
-	} else if err != nil {
+	if a.AuditAttestation, err = from.AuditAttestation(ctx, x.From, x.To); err != nil {
 		return logs, err
 	}
 	says, _, err := a.open()

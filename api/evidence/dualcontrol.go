@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -15,22 +16,20 @@ type clusterSource interface {
 
 var _ clusterSource = (*client.Client)(nil)
 
-// writeDualControl writes the table of who can act alone. It writes none for a node of an older version.
+// writeDualControl writes the table of who can act alone.
 func (p *packer) writeDualControl(ctx context.Context) error {
 	source, ok := p.Records.(clusterSource)
 	if !ok {
 		return nil
 	}
 	cluster, readErr := source.Cluster(ctx)
-	d := cluster.DualControl
-	if readErr == nil && d == nil {
-		return nil
-	}
 	of := packTable{Name: "dual-control", Title: "Dual control", What: "who can act alone, and the emergency routes"}
 	return p.writeInventory(of, []string{"item", "value"}, func(write func(...string) error) (err error) {
 		if readErr != nil {
 			return readErr
 		}
+
+		d := cmp.Or(cluster.DualControl, &wire.DualControl{})
 		rows := func(item string, values ...string) {
 			for _, value := range values {
 				err = errors.Join(err, write(item, value))

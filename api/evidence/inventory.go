@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"iter"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -23,7 +22,7 @@ type inventorySource interface {
 var _ inventorySource = (*client.Client)(nil)
 
 // writeCryptoInventory writes the cryptographic inventory as a table and as a CBOM. It writes neither if the source
-// has no inventory, such as a node of an older version.
+// has no inventory.
 func (p *packer) writeCryptoInventory(ctx context.Context) error {
 	source, ok := p.Records.(inventorySource)
 	if !ok {
@@ -34,9 +33,6 @@ func (p *packer) writeCryptoInventory(ctx context.Context) error {
 		list = append(list, *k)
 		return nil
 	})
-	if hasStatus(listErr, http.StatusNotFound) {
-		return nil
-	}
 	err := p.writeInventory(
 		packTable{Name: "inventory", Title: "Cryptographic inventory", What: "algorithms, FIPS status and last use; also as a CycloneDX CBOM"},
 		[]string{

@@ -197,7 +197,7 @@ func Remove(list []Spec, name string) []Spec {
 }
 
 // Change returns a request that replaces an application's grants, and that fails if they were modified concurrently. It
-// mentions prefix, secret and signing grants only if there are any, because earlier releases reject those fields.
+// mentions prefix, secret and signing grants only if there are any, and otherwise leaves those lists as they are.
 func Change(team, description string, before, after []Spec) wire.ChangeApplicationRequest {
 	from, to := Split(before), Split(after)
 	req := wire.ChangeApplicationRequest{Team: team, Description: description, Grants: to.Contexts, PreviousGrants: &from.Contexts}

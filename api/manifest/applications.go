@@ -81,8 +81,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	p.planClientKeys(path+".client_keys", id, want.label(), declared.ClientKeys, current.ClientKeys)
 }
 
-// createApplication creates an application without a key, so that the server issues no tokens. A node that predates
-// this option does issue tokens, which are discarded.
+// createApplication creates an application without a key, so that the server issues no tokens.
 func (p *planner) createApplication(path string, id *string, app *Application) {
 	if entity.LooksLikeID(app.Name) {
 		p.reject(path+".name", "must not look like an ID")
@@ -96,7 +95,7 @@ func (p *planner) createApplication(path string, id *string, app *Application) {
 			created, err := p.client.CreateApplication(ctx, wire.CreateApplicationRequest{
 				Name: app.Name, Team: app.Team, Environment: app.Environment, Description: app.Description,
 				Grants: app.Grants, PrefixGrants: app.PrefixGrants, SecretGrants: app.SecretGrants,
-				SigningGrants: app.SigningGrants, Keyless: !p.state.noWorkloads,
+				SigningGrants: app.SigningGrants, Keyless: true,
 			})
 			*id = created.Application.ID
 			return err

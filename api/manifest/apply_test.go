@@ -297,3 +297,36 @@ func TestEveryPageIsRead(t *testing.T) {
 		t.Errorf("exported %d contexts", got)
 	}
 }
+
+func TestEveryRevocationHasAPreview(t *testing.T) {
+	n := newTenant(t)
+	n.apply(`
+contexts: [{name: orders}]
+keys: [{name: invoices, context: orders, algorithm: Ed25519, purpose: sign}]
+secret_stores: [{name: shop}]
+issuers: [{name: ci, issuer: '` + discoverableIssuer + `', audience: keys, discovery: true}]
+applications:
+  - name: shop
+    grants: [{context: orders, encrypt: true}]
+    prefix_grants: [{pattern: "shop-*", decrypt: true}]
+    secret_grants: [{store: shop, path: "db/*", read: true}]
+    signing_grants: [{context: orders}]
+    bindings: [{issuer: ci, subject: job}]
+`)
+
+	for _, text := range []string{
+		"applications: [{name: shop, grants: []}]",
+		"applications: [{name: shop, prefix_grants: []}]",
+		"applications: [{name: shop, secret_grants: []}]",
+		"applications: [{name: shop, signing_grants: []}]",
+		"applications: [{name: shop, bindings: []}]",
+		"applications: [{name: shop, status: disabled}]",
+		"contexts: [{name: orders, status: disabled}]",
+		"keys: [{name: invoices, status: disabled}]",
+		"settings: {destroy_wait_days: 45}",
+	} {
+		if effects, err := n.plan(text).Effects(t.Context()); err != nil || len(effects) == 0 {
+			t.Errorf("%s: got %q, %v, want its effects", text, effects, err)
+		}
+	}
+}

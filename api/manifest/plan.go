@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -265,7 +264,7 @@ func (p *Plan) Effects(ctx context.Context) (effects []string, err error) {
 			predicted, err := read(ctx, func(ctx context.Context) (wire.ActPlan, error) {
 				return p.client.PlanAct(ctx, preview)
 			})
-			if err != nil && !hasStatus(err, http.StatusNotFound) { // older nodes have no previews
+			if err != nil {
 				return nil, fmt.Errorf("preview %q: %w", c.Title(), err)
 			}
 			effects = append(effects, predicted.Effects...)

@@ -56,9 +56,6 @@ func (p *planner) planSecretStores() {
 		if _, exists := p.state.secretStores[store.Name]; !p.declare(path, "secret store", store.Name) || exists {
 			continue
 		}
-		if p.state.noSecrets {
-			p.reject(path, "the node does not support secret stores; upgrade it")
-		}
 		p.check(path+".name", entity.CheckSecretStoreName(store.Name))
 		p.add(Change{
 			Action: "create", Kind: "secret-store", Name: store.Name, phase: phaseCreateContexts,

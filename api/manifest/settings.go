@@ -98,7 +98,7 @@ func (p *planner) settingsChange(from, to Settings, revision uint32, reason stri
 	if to.DecryptBudget != (wire.Budget{}) {
 		request.DecryptBudget = &to.DecryptBudget
 	}
-	// Older nodes reject these fields, and all nodes keep the stored value if they are absent.
+	// These fields keep their stored value if they are absent.
 	if !slices.Equal(from.PasskeyRoles, to.PasskeyRoles) {
 		request.PasskeyRoles = to.PasskeyRoles
 	}

@@ -27,10 +27,6 @@ type state struct {
 	applications map[string][]wire.Application // by name
 	bindings     map[string][]wire.Binding     // by application ID
 	settings     wire.Settings
-	// noWorkloads is set if the node predates issuers, bindings and applications without a key.
-	noWorkloads bool
-	// noSecrets is set if the node predates secret stores.
-	noSecrets bool
 }
 
 // readState reads a tenant's state. Bindings cost one request per application, so they are read only on demand.
@@ -46,12 +42,10 @@ func readState(ctx context.Context, c *client.Client, withBindings bool) (*state
 	if s.policies, err = readAll(ctx, c.AllPolicies, func(v wire.Policy) string { return v.Name }); err != nil {
 		return nil, fmt.Errorf("list policies: %w", err)
 	}
-	s.issuers, err = readAll(ctx, c.AllIssuers, func(v wire.Issuer) string { return v.Name })
-	if s.noWorkloads = hasStatus(err, http.StatusNotFound); err != nil && !s.noWorkloads {
+	if s.issuers, err = readAll(ctx, c.AllIssuers, func(v wire.Issuer) string { return v.Name }); err != nil {
 		return nil, fmt.Errorf("list issuers: %w", err)
 	}
-	s.secretStores, err = readAll(ctx, c.AllSecretStores, func(v wire.SecretStore) string { return v.Name })
-	if s.noSecrets = hasStatus(err, http.StatusNotFound); err != nil && !s.noSecrets {
+	if s.secretStores, err = readAll(ctx, c.AllSecretStores, func(v wire.SecretStore) string { return v.Name }); err != nil {
 		return nil, fmt.Errorf("list secret stores: %w", err)
 	}
 	byID, err := readAll(ctx, c.AllApplications, func(v wire.Application) string { return v.ID })

@@ -157,9 +157,6 @@ func (i Issuer) record() *entity.WorkloadIssuer {
 }
 
 func (p *planner) createIssuer(path string, want Issuer, keys wire.SetIssuerKeysRequest) {
-	if p.state.noWorkloads {
-		p.reject(path, "the node does not support workload issuers; upgrade it")
-	}
 	if !entity.ValidPlainName(want.Name) {
 		p.reject(path+".name", plainNameRule)
 	}
@@ -319,7 +316,7 @@ func (p *planner) bind(ctx context.Context, application string, b Binding) error
 		MaxTTLSeconds: b.MaxTTLSeconds, Periodic: b.Periodic,
 	}
 	if b.RoleRequired || slices.ContainsFunc(p.bindings, func(w boundWorkload) bool { return w.needsRole }) {
-		in.RoleRequired = &b.RoleRequired // otherwise omitted, because older nodes reject the field
+		in.RoleRequired = &b.RoleRequired // if omitted, the server requires a role on an overlap
 	}
 	_, err := p.client.CreateBinding(ctx, application, in)
 	return err

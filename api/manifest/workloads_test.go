@@ -56,7 +56,7 @@ func TestRejectedReplacementKeepsTheBindings(t *testing.T) {
 	n.State.OnPropose(func(context.Context) error {
 		if writes.Add(1) == 3 { // the first two delete the old bindings
 			interrupt()
-			return fault.NeedsVersion("test", "a lifetime requires", 6)
+			return fault.NeedsVersion("test", "a lifetime requires", 9)
 		}
 		return nil
 	})
