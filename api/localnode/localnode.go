@@ -10,7 +10,6 @@ import (
 	"crypto/x509"
 	"net"
 	"net/http"
-	"strings"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -46,13 +45,10 @@ func Dial(ctx context.Context, access *wire.SetupAccess) (net.Conn, error) {
 			return nil
 		},
 	}
-	address := access.Address
-	if address == "" { // older releases do not write Address to setup.json
-		address = strings.TrimPrefix(access.Server, "https://")
-	}
+
 	// The timeout covers only the TCP connection. The TLS handshake has none, because a node that is starting does not
 	// respond until it is ready.
-	plain, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", address)
+	plain, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", access.Address)
 	if err != nil {
 		return nil, err
 	}

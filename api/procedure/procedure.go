@@ -44,19 +44,12 @@ func (r Rollout) First(state State) *Step {
 	return nil
 }
 
-// Members returns the active members by ID. Up to release 1.4, a standalone node may list none, and then stands for
-// itself.
+// Members returns the active members by ID.
 func Members(s *wire.Cluster) map[string]*wire.ClusterMember {
 	members := map[string]*wire.ClusterMember{}
 	for i := range s.Members {
 		if m := &s.Members[i]; m.Now != nil {
 			members[m.ID] = m
-		}
-	}
-	if len(s.Members) == 0 {
-		members[s.Node] = &wire.ClusterMember{
-			ID: s.Node, Process: s.Process, Token: &wire.MemberToken{},
-			Now: &wire.MemberState{Reachable: true, Healthy: true, Voter: true},
 		}
 	}
 	return members

@@ -80,18 +80,15 @@ func TestOnlyASealedNodeNeedsUnsealing(t *testing.T) {
 
 func TestSelectRestart(t *testing.T) {
 	c := cluster()
-	c.Members[standby].Process, c.Members[standby].Token = nil, nil
+	c.Members[standby].Process = nil
 	if r, _, _ := procedure.SelectRestart(c, nil); len(r.Targets) != 2 || !slices.Equal(r.Skipped, []string{"c"}) {
 		t.Errorf("got %+v, want the unreachable standby skipped", r)
 	}
 	if _, blocker, _ := procedure.SelectRestart(c, []string{"c"}); blocker == "" {
 		t.Error("a named node need not be reachable")
 	}
-	c.Members[leader].Process = nil
-	for id, want := range map[string]error{"a": procedure.ErrOlderVersion, "x": procedure.ErrNotActive} {
-		if _, _, err := procedure.SelectRestart(c, []string{id}); !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", id, err, want)
-		}
+	if _, _, err := procedure.SelectRestart(c, []string{"x"}); !errors.Is(err, procedure.ErrNotActive) {
+		t.Errorf("got %v, want %v", err, procedure.ErrNotActive)
 	}
 }
 

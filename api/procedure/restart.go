@@ -10,12 +10,8 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// The errors of SelectRestart. Their texts follow a node's name.
-var (
-	ErrNotActive    = errors.New("is not an active node")
-	ErrOlderVersion = errors.New("or the node that responded, runs an older version that does not support this " +
-		"command; no node was restarted")
-)
+// ErrNotActive is the error of SelectRestart. Its text follows a node's name.
+var ErrNotActive = errors.New("is not an active node")
 
 // Target is a node to restart.
 type Target struct {
@@ -45,8 +41,6 @@ func SelectRestart(s *wire.Cluster, ids []string) (r Restart, blocker string, _ 
 			return Restart{}, "", fmt.Errorf("%q %w", id, ErrNotActive)
 		case m.Process != nil:
 			r.Targets = append(r.Targets, Target{ID: id, Name: nameOf(m), Process: m.Process.ID})
-		case m.Token != nil: // the node has responded
-			return Restart{}, "", fmt.Errorf("%s, %w", nameOf(m), ErrOlderVersion)
 		case all && m.Standby:
 			r.Skipped = append(r.Skipped, nameOf(m))
 		default:

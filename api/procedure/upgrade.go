@@ -64,8 +64,7 @@ func restartBlocker(s *wire.Cluster, only string) string {
 		case n.LeaseMS == 0:
 			return name + " has no lease yet"
 		case m.Installed == "" && (only == "" || only == m.ID):
-			return name + " does not report its installed version; if it runs an older version, restart the " +
-				"service on its host"
+			return name + " does not report its installed version"
 		}
 	}
 	if s.Leader == "" {

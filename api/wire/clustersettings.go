@@ -37,11 +37,6 @@ func (c *ClusterSettingsChange) FailedChecks() []string {
 
 // SkippedChecks describes each server that a node did not check, with the reason.
 func (c *ClusterSettingsChange) SkippedChecks() []string {
-	setsServer := func(s SettingChange) bool { return s.After != "" && strings.Contains(s.Field, "[") }
-	hasProbes := func(n NodeSettingsCheck) bool { return len(n.Probes) > 0 }
-	if slices.ContainsFunc(c.Changes, setsServer) && !slices.ContainsFunc(c.Nodes, hasProbes) {
-		return []string{"no server was contacted, because the responding node runs an older version"}
-	}
 	return c.describeProbes(func(result string) bool { return result != "failed" && result != "passed" })
 }
 

@@ -13,15 +13,12 @@ func TestOnlyACheckedChangeIsValid(t *testing.T) {
 		nodes []NodeSettingsCheck
 		want  string
 	}{
-		"passed":        {[]NodeSettingsCheck{probed("passed")}, "is valid"},
-		"failed":        {[]NodeSettingsCheck{probed("not-checked"), probed("failed")}, "failed a check"},
-		"skipped":       {[]NodeSettingsCheck{probed("passed"), probed("not-checked")}, "not fully checked"},
-		"unreachable":   {[]NodeSettingsCheck{probed("passed"), {}}, "not fully checked"},
-		"older version": {[]NodeSettingsCheck{{Checked: true}}, "not fully checked"},
+		"passed":      {[]NodeSettingsCheck{probed("passed")}, "is valid"},
+		"failed":      {[]NodeSettingsCheck{probed("not-checked"), probed("failed")}, "failed a check"},
+		"skipped":     {[]NodeSettingsCheck{probed("passed"), probed("not-checked")}, "not fully checked"},
+		"unreachable": {[]NodeSettingsCheck{probed("passed"), {}}, "not fully checked"},
 	} {
-		change := ClusterSettingsChange{
-			Outcome: "planned", Nodes: c.nodes, Changes: []SettingChange{{Field: "audit.sinks[siem].url", After: "a"}},
-		}
+		change := ClusterSettingsChange{Outcome: "planned", Nodes: c.nodes}
 		if got := change.Summary(); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -22,12 +22,10 @@ type PlanPart struct {
 // PlanText returns the plan as the CLI and the console show it, the most urgent part first.
 func (r *BackupReport) PlanText() []PlanPart {
 	p := r.Plan
-	if p == nil { // the node runs 1.3.0 or earlier
-		return nonEmptyParts(
-			countedPart("Changed by a forced restore", r.ChangedFound, r.Changed),
-			countedPart("Not restorable", r.SkippedFound, r.Skipped),
-			countedPart("Added", r.AddedFound, r.Added), countedPart("Preserved", r.KeptFound, r.Kept))
+	if p == nil {
+		return nil
 	}
+
 	var parts []PlanPart
 	if p.Rejection != "" {
 		lines := []string{p.Rejection}
@@ -42,7 +40,7 @@ func (r *BackupReport) PlanText() []PlanPart {
 		}
 		parts = append(parts, s.part())
 	}
-	return nonEmptyParts(parts...)
+	return slices.DeleteFunc(parts, func(p PlanPart) bool { return len(p.Lines) == 0 })
 }
 
 func (p *RestorePlan) choicesPart() PlanPart {
@@ -76,8 +74,4 @@ func countedPart(title string, count int, lines []string) PlanPart {
 		lines = append(slices.Clip(lines), fmt.Sprintf("and %d more", more))
 	}
 	return PlanPart{fmt.Sprintf("%s (%d)", title, count), lines}
-}
-
-func nonEmptyParts(parts ...PlanPart) []PlanPart {
-	return slices.DeleteFunc(parts, func(p PlanPart) bool { return len(p.Lines) == 0 })
 }

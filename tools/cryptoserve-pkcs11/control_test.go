@@ -13,7 +13,7 @@ import (
 	"cryptoserve/engine/sys/certfile"
 )
 
-// oldLibrary sends the messages of release 1.4.0 to a helper in this process.
+// oldLibrary sends the messages of release 1.6.0 to a helper in this process.
 type oldLibrary struct {
 	t       *testing.T
 	control int
@@ -76,7 +76,8 @@ func (s *site) oldConfigure() encoder {
 func (s *site) oldSettings() string {
 	roots := base64.StdEncoding.EncodeToString(certfile.EncodePEM(s.node.Certificate()))
 	return fmt.Sprintf(`{"Version":1,"Servers":[%q],"CA":%q,"Contexts":["general"],"Protection":"hsm",`+
-		`"Timeout":15000000000,"KeygenTimeout":600000000000,"LogFile":"","Roots":%q}`, s.node.URL, s.path("ca.pem"), roots)
+		`"Timeout":15000000000,"KeygenTimeout":600000000000,"LogFile":"","TokenFile":"","Roots":%q,`+
+		`"Listing":{"Token":"","Problem":""}}`, s.node.URL, s.path("ca.pem"), roots)
 }
 
 // After a package upgrade, a loaded library starts the new helper, before or after it has its configuration.
@@ -88,7 +89,7 @@ func TestHelperServesReleasedLibrary(t *testing.T) {
 	d := &decoder{rest: l.call("", s.oldConfigure(), ckrOK)}
 	settings, _, _, _, label, _ := d.text(), d.text(), d.number(), d.number(), d.text(), d.text()
 	if d.end() != nil || label != "general" {
-		t.Fatal("release 1.4.0 cannot decode the configuration")
+		t.Fatal("release 1.6.0 cannot decode the configuration")
 	}
 	l.call(settings, oldLogin(testPIN), ckrOK)
 }

@@ -213,7 +213,7 @@ func (f *fake) remove(r *http.Request, _ struct{}) any {
 func (f *fake) sign(_ *http.Request, in wire.SignRequest) any {
 	hashes := map[string]crypto.Hash{"SHA-256": crypto.SHA256, "SHA-384": crypto.SHA384, "SHA-512": crypto.SHA512}
 	hash := hashes[in.Hash]
-	out := wire.SignResponse{KeyID: "id-" + in.Key} // like version 1.3, which ignores in.KeyID
+	out := wire.SignResponse{KeyID: "id-" + in.Key} // ignores in.KeyID, so that the module must check it
 	if f.keys[in.Key] == nil {
 		return http.StatusConflict
 	}

@@ -161,7 +161,7 @@ func (r *request) sign(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, signCodes.of(err)
 	}
-	if signed.KeyID != req.KeyID { // version 1.3 ignores key_id
+	if signed.KeyID != req.KeyID {
 		return nil, failf(ckrKeyHandleInvalid, "the name %s now belongs to another key; search again", req.Key)
 	}
 	return signed.Signature, nil

@@ -131,11 +131,7 @@ func issueTokens[T any](
 		}
 	}
 	answer, err := call(cmd.Context(), a, func(c *client.Client, ctx context.Context) (T, error) {
-		answer, err := request(c, ctx, public)
-		if public != nil && rejectsField(err, "client_key") { // the node predates client keys
-			return request(c, ctx, nil)
-		}
-		return answer, err
+		return request(c, ctx, public)
 	})
 	if err != nil {
 		return err
@@ -298,7 +294,8 @@ Earlier tokens stay valid, and no additional contexts are granted.`,
 			req.AppName = args[0]
 			register := func(c *client.Client, ctx context.Context, key *wire.NewClientKey) (wire.RegisterResponse, error) {
 				req.ClientKey = key
-				return registerExplicitly(ctx, c.Register, req)
+				req.Explicit = true // even if the application was revoked or deleted
+				return c.Register(ctx, req)
 			}
 			return issueTokens(cmd, a, &o, o.save, register, func(p *wire.RegisterResponse) issuedCredentials {
 				a.note("%s", stripControlChars(p.Message))
@@ -318,19 +315,6 @@ Earlier tokens stay valid, and no additional contexts are granted.`,
 	flags.StringVar(&req.Description, "description", "", "description `text`")
 	o.register(cmd)
 	return cmd
-}
-
-// registerExplicitly registers an application even if it was revoked or deleted.
-func registerExplicitly(
-	ctx context.Context, send func(context.Context, wire.RegisterRequest) (wire.RegisterResponse, error), req wire.RegisterRequest,
-) (wire.RegisterResponse, error) {
-	req.Explicit = true
-	resp, err := send(ctx, req)
-	if rejectsField(err, "explicit") { // the node predates the field and does not need it
-		req.Explicit = false
-		return send(ctx, req)
-	}
-	return resp, err
 }
 
 // ownKeyOption holds the flags for an application that manages its own private key.

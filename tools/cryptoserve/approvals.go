@@ -196,7 +196,7 @@ func (a *app) reviewApproval(cmd *cobra.Command, id string, names userNames) err
 	}
 	_, _ = fmt.Fprintln(a.stderr, stripControlChars(p.Act+" "+p.Resource+", requested by "+names.describe(p.Requester)+": "+p.Reason)) // best effort
 	operationPlanText(a.stderr, &wire.ActPlan{Effects: p.ReadableDetails()})
-	if p.Impact != nil { // an older node sends none
+	if p.Impact != nil { // only a user who may decide the request gets it
 		operationPlanText(a.stderr, &wire.ActPlan{Effects: p.Impact.Effects})
 	}
 	if !review {

@@ -202,10 +202,6 @@ func backupReportView(r wire.BackupReport) table {
 		}
 	}
 	view = append(view, []any{"problems", r.ProblemsFound}).addAll("", r.Problems).addExcludedKeys(r.ExcludedKeys)
-	if r.FinalizesVersion != 0 {
-		view = append(view, []any{"finalized by restore", fmt.Sprintf("cluster protocol version %d; nodes cannot be "+
-			"rolled back to an earlier release afterward", r.FinalizesVersion)})
-	}
 	if r.Before != "" {
 		view = append(view, []any{"previous state", "saved in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})
 	}
@@ -347,13 +343,6 @@ If no node is left to send the request to, use 'cryptoserved restore' instead.`,
 				return commandUsageError(cmd, "%w", errRestoreArguments)
 			}
 			report, err := o.send(cmd, a, "restoring the backup", args[0], (*client.Client).RestoreBackup)
-			if errors.Is(err, client.ErrNotLeader) && a.redirectToLeader(cmd.Context()) { // before 1.3.0, only the leader restores
-				report, err = o.send(cmd, a, "restoring the backup", args[0], (*client.Client).RestoreBackup)
-			}
-			if _, unreachable := errors.AsType[*client.ConnectError](err); unreachable && a.leader != "" {
-				return &hintError{err: err, hint: "run the command on the leader's host, or move leadership to a " +
-					"node that you can reach with 'cryptoserve cluster transfer NODE'"}
-			}
 			if errors.Is(err, client.ErrConflict) {
 				return &hintError{err: err, hint: "follow the advice in the error; 'cryptoserve backup rehearse " + args[0] +
 					"' tests this backup and prints the plan"}

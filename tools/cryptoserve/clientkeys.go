@@ -3,10 +3,7 @@ package main
 import (
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
-	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,8 +14,7 @@ import (
 )
 
 const withoutClientKeyNote = "the file has no client key, so it must stay writable and must not be copied to " +
-	"replicas; client keys require cluster protocol version 4 ('cryptoserve cluster finalise 4') and are limited to " +
-	"32 per application"
+	"replicas; an application can have at most 32 client keys"
 
 // newClientKey generates a client key and the request field that registers it.
 func newClientKey(name string) (*credentials.ClientKey, *wire.NewClientKey, error) {
@@ -27,13 +23,6 @@ func newClientKey(name string) (*credentials.ClientKey, *wire.NewClientKey, erro
 		return nil, nil, fmt.Errorf("generate a client key: %w", err)
 	}
 	return key, &wire.NewClientKey{PublicKey: base64.StdEncoding.EncodeToString(public), Name: name}, nil
-}
-
-// rejectsField reports whether the server rejected a request because of the given top-level field.
-func rejectsField(err error, field string) bool {
-	e, ok := errors.AsType[*client.Error](err)
-	return ok && e.Status == http.StatusBadRequest &&
-		slices.ContainsFunc(e.Fields, func(f wire.ProblemField) bool { return f.Field == field })
 }
 
 func (a *app) clientKeyCommand() *cobra.Command {

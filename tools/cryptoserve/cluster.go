@@ -135,9 +135,6 @@ HSMs until nothing depends on them and you use 'cryptoserve cluster retire-maste
 // membersView lists the nodes. Removed nodes are included only if the "all" parameter is true.
 func membersView(s wire.Cluster, all bool) table {
 	view := table{{"ID", "NAME", "STATE", "ADDRESS", "LEASE", "APPLIED", "PROTOCOL", "VERSION", "REASON"}}
-	if len(s.Members) == 0 { // a standalone node has no member record
-		return append(view, []any{s.Node, "", "standalone", "", "", "", s.CommandVersion, "", ""})
-	}
 
 	members := slices.Clone(s.Members)
 	slices.SortStableFunc(members, func(a, b wire.ClusterMember) int { return cmp.Compare(a.Name, b.Name) })

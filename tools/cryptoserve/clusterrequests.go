@@ -65,7 +65,7 @@ func (a *app) allApprovals(c *client.Client, ctx context.Context, page *client.P
 		for i := range cluster.Requests {
 			r := &cluster.Requests[i]
 			if a.output == outputTable {
-				r.Resource = readableResource(r)
+				r.Resource = cmp.Or(r.ResourceName, r.Resource)
 			}
 			if !yield(asApproval(r), nil) {
 				return

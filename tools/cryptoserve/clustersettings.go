@@ -273,7 +273,7 @@ func clusterSettingsView(s *wire.ClusterSettings) []table {
 		case n.Reported:
 			nodes = append(nodes, []any{n.Name, n.Revision, list(n.Overridden), list(n.Pending)})
 		case n.Reachable:
-			nodes = append(nodes, []any{n.Name, "older version", "unknown", "unknown"})
+			nodes = append(nodes, []any{n.Name, "not reported", "unknown", "unknown"})
 		default:
 			nodes = append(nodes, []any{n.Name, "unreachable", "unknown", "unknown"})
 		}

@@ -77,7 +77,7 @@ func clusterStatusView(s wire.Cluster, verbose bool) table {
 }
 
 func clusterDetailsView(s wire.Cluster) table {
-	masterKey := "generation 1 has check value " + s.MasterKCV // an older node reports no other
+	var masterKey string
 	if m := s.ActiveMasterKey; m != nil {
 		masterKey = fmt.Sprintf("check value %s, generation %d, active since %s", m.KCV, m.Generation, m.ActiveAt)
 	}

@@ -2,12 +2,10 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -74,12 +72,6 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 		}
 		return c.PlanAct(ctx, wire.ActRequest{Act: act, Target: id})
 	})
-	if plansUnsupported(err) {
-		plan, err = wire.ActPlan{Name: cmp.Or(strings.Join(args, " "), "yes")}, nil
-		if must {
-			plan.Level = levelTypeName
-		}
-	}
 	if err != nil {
 		return err
 	}
@@ -96,13 +88,6 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 // levelTypeName is the lowest impact level (wire.ActPlan.Level) at which the user must confirm an operation by typing
 // the target's name.
 const levelTypeName = 2
-
-// plansUnsupported reports whether err comes from a node that is too old to preview operations. The error text that it
-// matches is part of the protocol and must not change.
-func plansUnsupported(err error) bool {
-	refused, ok := errors.AsType[*client.Error](err)
-	return ok && refused.Status == http.StatusNotFound && refused.Detail == "there is no such route"
-}
 
 // operationPlanText writes the effects of a planned operation.
 func operationPlanText(w io.Writer, p *wire.ActPlan) {

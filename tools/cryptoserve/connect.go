@@ -119,27 +119,7 @@ func (a *app) client() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.leader != "" {
-		c.server, c.local, c.discover, c.learned = a.leader, nil, false, nil
-	}
 	return a.connect(c)
-}
-
-// redirectToLeader sends later requests to the leader, with the same credential and trusted CAs. It takes the leader's
-// address from the selected server. It reports whether that server knows such an address.
-func (a *app) redirectToLeader(ctx context.Context) bool {
-	cluster, err := call(ctx, a, (*client.Client).Cluster)
-	if err != nil {
-		return false
-	}
-	for _, m := range cluster.Members {
-		if m.ID == cluster.Leader && m.API != "" {
-			a.leader = "https://" + m.API
-			a.note("sending the request to the leader, %s at %s", stripControlChars(m.Name), stripControlChars(a.leader))
-			return true
-		}
-	}
-	return false
 }
 
 func (a *app) connect(to connection) (*client.Client, error) {

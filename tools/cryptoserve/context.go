@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -135,7 +134,7 @@ func contextView(c wire.ContextDetail) table {
 		view = append(view, []any{fmt.Sprintf("version %d", v.Version), []string{v.KeyID, v.State, v.Algorithm, v.CreatedAt}})
 	}
 	if c.Derived != nil {
-		view = append(view, derivedView(c.Derived, cmp.Or(c.RecommendedAlgorithm, c.Derived.Algorithm))...) // older nodes omit it
+		view = append(view, derivedView(c.Derived, c.RecommendedAlgorithm)...)
 	}
 	return view
 }

@@ -61,7 +61,7 @@ func (a *app) noteAddresses(to *connection, found client.Addresses) {
 }
 
 // clusterAddresses returns the addresses that the cluster has reported to this process. They are empty before the first
-// authenticated request, and for an older node.
+// authenticated request.
 func (a *app) clusterAddresses() client.Addresses {
 	return *cmp.Or(a.addresses.Load(), &client.Addresses{})
 }

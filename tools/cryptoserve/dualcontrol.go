@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -76,29 +75,6 @@ func (a *app) confirmNominees(cmd *cobra.Command) error {
 	}
 	operationPlanText(a.stderr, &wire.ActPlan{Effects: details})
 	return a.promptForWord(cmd.Context(), action)
-}
-
-// namedApprover matches the detail in which release 1.4.0 gives an approver's name and ID. It sends no resource name.
-var namedApprover = regexp.MustCompile(`^(?:adds|removes) the approver (.+) \((\S+)\)$`)
-
-// readableResource returns a request's resource for display. In a change of the approvers, names replace the user IDs.
-func readableResource(r *wire.ClusterRequest) string {
-	if r.ResourceName != "" || r.Kind != "approvers" {
-		return cmp.Or(r.ResourceName, r.Resource)
-	}
-
-	names := map[string]string{}
-	for _, detail := range r.Details {
-		if m := namedApprover.FindStringSubmatch(detail); m != nil {
-			names[m[2]] = m[1]
-		}
-	}
-
-	words := strings.Fields(r.Resource)
-	for i, word := range words {
-		words[i] = cmp.Or(names[word], word)
-	}
-	return strings.Join(words, " ")
 }
 
 func (a *app) approveApprovers(cmd *cobra.Command, r *wire.ClusterRequest) error {

@@ -20,7 +20,7 @@ no longer be rolled back to the previous release.
 
 The command warns unless a backup from the last 24 hours is retrievable and holds every
 key in use. The warning does not stop the command or change its exit code.`,
-		Example: "  cryptoserve cluster finalise 3",
+		Example: "  cryptoserve cluster finalise 9",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			now, err := call(cmd.Context(), a, withArg((*client.Client).FinaliseVersion, uint32(version))) // #nosec G115 -- parsed as 32 bits
 			if err != nil {
@@ -32,7 +32,7 @@ key in use. The warning does not stop the command or change its exit code.`,
 	confirmAndRun := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if version, err = strconv.ParseUint(args[0], 10, 32); err != nil {
-			return commandUsageError(cmd, "VERSION must be a cluster protocol version such as 4, not a release number")
+			return commandUsageError(cmd, "VERSION must be a cluster protocol version such as 9, not a release number")
 		}
 		if s, err := call(cmd.Context(), a, (*client.Client).Cluster); err != nil {
 			a.warnOnce("could not check for a current backup: " + stripControlChars(err.Error()))

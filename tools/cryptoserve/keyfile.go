@@ -54,7 +54,7 @@ func (o *keyFileOption) secretKey(a *app, data []byte) ([]byte, error) {
 	if o.encoding != "" || guessEncoding(data) != "pem" {
 		return a.rawKey(data, o.encoding)
 	}
-	// Released versions decode this one kind of block, and reject the others.
+	// Without --encoding, only this one kind of block is decoded.
 	if block, _ := pem.Decode(userfile.PEM(data)); block == nil || block.Type != "PRIVATE KEY" {
 		content := "PEM text"
 		if format := certfile.Detect(data); format != nil {

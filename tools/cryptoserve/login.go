@@ -206,7 +206,7 @@ func isApplication(to connection) bool {
 	}
 
 	isJWT := strings.Count(string(token), ".") == 2
-	isOpaque := strings.HasPrefix(string(token), "cs_token_") || isShortToken(string(token))
+	isOpaque := strings.HasPrefix(string(token), "cs_token_") || strings.HasPrefix(string(token), "cs_pin_")
 	return !to.saved && (isJWT || isOpaque)
 }
 

@@ -76,7 +76,6 @@ type app struct {
 	timeoutSet                bool                             // --timeout was given
 	maxResponseBytes          int64                            // 0 means the client's default
 	setup                     string                           // --setup of status and doctor
-	leader                    string                           // if set, the URL that replaces the selected server; see redirectToLeader
 	oneNode                   bool                             // see addressesOneNode
 	addresses                 atomic.Pointer[client.Addresses] // see clusterAddresses
 	credentialFrom            atomic.Pointer[string]           // see credentialSource; nil if no credential was selected

@@ -53,9 +53,6 @@ func certificateSteps(c *client.Client, ctx context.Context, id string) (list []
 	if err != nil {
 		return nil, err
 	}
-	if len(s.Members) == 0 && s.Node != "" { // a standalone node of release 1.4
-		return certificateSteps(c, ctx, s.Node)
-	}
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.Now == nil {

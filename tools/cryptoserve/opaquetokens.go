@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -60,27 +58,6 @@ func opaqueTokensView(list []wire.OpaqueToken) table {
 	return view
 }
 
-func isShortToken(token string) bool { return strings.HasPrefix(token, "cs_pin_") }
-
-// issueOpaqueToken never falls back from a short token to a long one, which PKCS#11 libraries would silently truncate.
-func issueOpaqueToken(
-	ctx context.Context, c *client.Client, application string, req wire.IssueOpaqueTokenRequest,
-) (wire.IssuedOpaqueToken, error) {
-	const unsupported = "the server does not support --short; omit the flag, or upgrade the cluster to release 1.5.0"
-
-	issued, err := c.IssueOpaqueToken(ctx, application, req)
-	switch {
-	case rejectsField(err, "short"):
-		return issued, fmt.Errorf("%s: %w", unsupported, err)
-	case err != nil:
-		return issued, err
-	case req.Short && !isShortToken(issued.Token):
-		return wire.IssuedOpaqueToken{}, fmt.Errorf("%s; revoke %s, which it issued instead", unsupported,
-			stripControlChars(issued.ID))
-	}
-	return issued, nil
-}
-
 func (a *app) opaqueTokenCreateCommand() *cobra.Command {
 	var req wire.IssueOpaqueTokenRequest
 	var ttl, lifetime time.Duration
@@ -108,7 +85,7 @@ With --approle, issue a secret ID instead. The role ID is the application's ID.`
 			}
 			req.TTLSeconds, req.LifetimeSeconds = int(ttl/time.Second), int(lifetime/time.Second)
 			issue := func(c *client.Client, ctx context.Context, id string) (wire.IssuedOpaqueToken, error) {
-				return issueOpaqueToken(ctx, c, id, req)
+				return c.IssueOpaqueToken(ctx, id, req)
 			}
 			return callAndWrite(cmd.Context(), a, &o, withArg(byID(applicationID, issue), args[0]),
 				func(t wire.IssuedOpaqueToken) ([]byte, []string) {

@@ -39,8 +39,7 @@ func (a *app) addRepeatFlags(root *cobra.Command) {
 	for _, path := range deletions {
 		a.ignoreMissing(find(path))
 	}
-	a.ignoreMissing(find("key")) // has no effect on a group, but released versions accept it
-	find("key").Flag("if-exists").Hidden = true
+
 	const create, exists = "if-not-exists", "succeed without changes if "
 	const named = exists + "the name is in use, whatever the other settings"
 	skipIfDone(a, find("context create"), create, named, existingByName((*client.Client).Context), contextView)
@@ -60,8 +59,7 @@ func (a *app) addRepeatFlags(root *cobra.Command) {
 
 // isMissing reports whether err means that the object of a command does not exist.
 func isMissing(err error) bool {
-	return errors.Is(err, errNotFound) || errors.Is(err, errNoGrant) ||
-		errors.Is(err, client.ErrNotFound) && !plansUnsupported(err)
+	return errors.Is(err, errNotFound) || errors.Is(err, errNoGrant) || errors.Is(err, client.ErrNotFound)
 }
 
 // ignoreMissing adds --if-exists to a command that deletes an object.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -121,13 +120,7 @@ func (r *restart) step(ctx context.Context, c *client.Client, ids []string) (why
 // selectNodes sets r.plan once every selected node has reported its process.
 func (r *restart) selectNodes(s *wire.Cluster, ids []string) (why string, err error) {
 	r.plan, why, err = procedure.SelectRestart(s, ids)
-	switch {
-	case errors.Is(err, procedure.ErrOlderVersion):
-		return "", &hintError{
-			err:  errors.New(stripControlChars(err.Error())),
-			hint: "run 'cryptoserve upgrade --all', or 'systemctl restart cryptoserve' on one host at a time",
-		}
-	case err != nil:
+	if err != nil {
 		return "", &hintError{err: err, hint: "see 'cryptoserve cluster status'"}
 	}
 	for _, name := range r.plan.Skipped {

@@ -77,7 +77,6 @@ func TestClusterRestart(t *testing.T) {
 		"unknown":       {nil, "follower node_9", 1, "", "not an active node"},
 		"standby down":  {disconnect(2), "", 0, "follower leader", "standby standby is unreachable"},
 		"follower down": {disconnect(1), "--wait 1ns", 4, "", "follower is unreachable"},
-		"older version": {func(c *restartingCluster) { c.members[0].Process = nil }, "", 1, "", "older version"},
 		"lost response": {
 			func(c *restartingCluster) { c.status = http.StatusServiceUnavailable },
 			"follower --wait 1m", 0, "follower", "follower is running again",

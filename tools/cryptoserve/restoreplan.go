@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -54,13 +53,7 @@ func (o *restoreOptions) send(cmd *cobra.Command, a *app, doing, id string, to p
 		req.Detail = "all"
 	}
 	a.maxResponseBytes = maxPlanBytes
-	report, err := callLongRunning(cmd, a, doing, withArgs(to, id, req))
-	if e, ok := errors.AsType[*client.Error](err); ok && len(e.Fields) == 1 && e.Fields[0].Field == "detail" {
-		a.note("the node runs an earlier release, which lists at most 100 records in each part of the plan")
-		req.Detail = ""
-		return callLongRunning(cmd, a, doing, withArgs(to, id, req))
-	}
-	return report, err
+	return callLongRunning(cmd, a, doing, withArgs(to, id, req))
 }
 
 // rehearsalError returns why a rehearsal fails. Without options, it tests only the backup, which may need --force.

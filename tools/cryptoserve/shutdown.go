@@ -92,8 +92,7 @@ copy of its disk.`,
 				return err
 			}
 			if request.AcceptDataLoss {
-				a.note("writes may have been lost: repeat recent revocations. If the cluster is not finalized at protocol " +
-					"version 5, new writes can reuse lost version numbers until you run 'cryptoserve cluster finalise 5'")
+				a.note("writes may have been lost: repeat recent revocations")
 			}
 			return a.awaitResumed(cmd.Context(), socket)
 		},
@@ -117,11 +116,7 @@ func (a *app) awaitResumed(ctx context.Context, socket string) error {
 		select {
 		case <-time.After(resumePoll):
 		case <-ctx.Done():
-			return &hintError{
-				err: fmt.Errorf("%w yet", errNotReady),
-				hint: "run 'cryptoserve status' on each node; nodes that run a previous version must be upgraded " +
-					"first",
-			}
+			return &hintError{err: fmt.Errorf("%w yet", errNotReady), hint: "run 'cryptoserve status' on each node"}
 		}
 	}
 }

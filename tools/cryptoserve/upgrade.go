@@ -79,29 +79,12 @@ at the same time.`,
 
 // upgradeCluster upgrades the node with the given ID, or every node if the ID is empty.
 func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only string) error {
-	restart := func(id string) (wire.UpgradedNode, error) {
-		return callWithTimeout(ctx, u.app, c, withArg((*client.Client).UpgradeNode, wire.UpgradeNodeRequest{Node: id, Interrupt: u.interrupt}))
-	}
 	plan := procedure.Upgrade{Only: only}
 	for {
 		s, err := callWithTimeout(ctx, u.app, c, (*client.Client).Cluster)
 		progress := plan.Progress(&s)
 		why := progress.Blocker
-		switch {
-		case err != nil || why != "":
-		case len(s.Members) == 0: // a standalone node of release 1.4 or earlier, which reports no versions
-			var done wire.UpgradedNode
-			done, err = restart(only)
-			switch {
-			case err != nil:
-			case done.From == done.To:
-				return u.finish(strings.TrimSpace(s.Upgrade + " " + s.UpgradeWarning))
-			case len(u.done) == 0:
-				u.noteRestart("the node", done)
-			default:
-				why = "the node still runs version " + done.From
-			}
-		default:
+		if err == nil && why == "" {
 			if failed := progress.First(procedure.Failed); failed != nil {
 				return &hintError{
 					err:  u.stopped(failed.Name + " " + failed.Detail),
@@ -112,8 +95,10 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 			if next == nil {
 				return u.finish(strings.TrimSpace(s.Upgrade + " " + s.UpgradeWarning))
 			}
+
 			var done wire.UpgradedNode
-			if done, err = restart(next.ID); err == nil {
+			request := wire.UpgradeNodeRequest{Node: next.ID, Interrupt: u.interrupt}
+			if done, err = callWithTimeout(ctx, u.app, c, withArg((*client.Client).UpgradeNode, request)); err == nil {
 				plan.Restarted = append(plan.Restarted, next.ID)
 				u.noteRestart(next.Name, done)
 			}
@@ -144,8 +129,8 @@ func (u *upgrade) upgradeLocal(ctx context.Context, socket string) error {
 		case errors.Is(err, fs.ErrNotExist) && !reached:
 			return &hintError{
 				err: errors.New("no node installed from the system package is running on this host"),
-				hint: "if the node is stopped or runs a previous version, run 'systemctl restart cryptoserve'; to " +
-					"upgrade other hosts, specify NODE or --all",
+				hint: "if the node is stopped, run 'systemctl restart cryptoserve'; to upgrade other hosts, " +
+					"specify NODE or --all",
 			}
 		case err != nil:
 		case done.From != done.To:

@@ -100,7 +100,7 @@ func (a *app) importVault(ctx context.Context, names []string, dryRun bool) erro
 	if err != nil {
 		return err
 	}
-	upload := transitUpload{app: a, client: c, fields: new(importFields)}
+	upload := transitUpload{app: a, client: c}
 	if err := upload.open(ctx); err != nil {
 		return err
 	}

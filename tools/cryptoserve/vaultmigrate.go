@@ -83,7 +83,6 @@ type migration struct {
 	recreate bool
 	// update lets copies follow their recorded source. adopt extends that to copies that have none.
 	update, adopt bool
-	fields        importFields
 
 	listed   map[string]destination    // the selected items of the source, by MOUNT/NAME
 	unlisted []string                  // the mounts and directories that could not be listed completely

@@ -114,7 +114,6 @@ type migrationBench struct {
 	mu      sync.Mutex
 	written []string
 	loses   bool // the node forgets what it has accepted
-	old     bool // the node rejects the fields that release 1.4.0 does not know
 }
 
 func newMigrationBench(t *testing.T, source http.Handler) *migrationBench {
@@ -126,13 +125,8 @@ func newMigrationBench(t *testing.T, source http.Handler) *migrationBench {
 		if strings.Contains(headers, sourceToken) || strings.Contains(headers, "X-Vault") {
 			t.Errorf("the node received the source's headers")
 		}
-		response := b.respond(r)
 		w.Header().Set("Content-Type", "application/json")
-		if response == unknownSourceField {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusBadRequest)
-		}
-		_, _ = io.WriteString(w, response)
+		_, _ = io.WriteString(w, b.respond(r))
 	}))
 	t.Cleanup(to.Close)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: from.Certificate().Raw})
@@ -148,16 +142,11 @@ func newMigrationBench(t *testing.T, source http.Handler) *migrationBench {
 	return b
 }
 
-const unknownSourceField = `{"status":400,"code":"malformed-request","errors":[{"field":"source","detail":"is not recognized"}]}`
-
 func (b *migrationBench) respond(r *http.Request) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var in wire.SecretImportRequest
 	err := json.NewDecoder(r.Body).Decode(&in)
-	if b.old && in.Source != "" {
-		return unknownSourceField
-	}
 	if err != nil || in.Path == "" {
 		return `{"stores":[{"name":"kv","kv_version":2}]}`
 	}

@@ -86,7 +86,7 @@ func (s *storeCopy) followsMount(to destination) bool {
 // report if so.
 func (m *migration) reportGeneratedKey(item *migrationItem, mount sourceMount, name string, err error) bool {
 	here, exists := m.local[destination{name: name}]
-	generated := exists && !here.imported && !m.fields.unsupported.Load()
+	generated := exists && !here.imported
 	if !generated || problemCode(err) != "conflict" {
 		return false
 	}

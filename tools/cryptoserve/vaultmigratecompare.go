@@ -15,7 +15,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-// localItem is a secret or transit key on the appliance. Release 1.4.0 does not report where one came from.
+// localItem is a secret or transit key on the appliance.
 type localItem struct {
 	imported           bool
 	source, sourceName string // as recorded by the migration that copied it
@@ -28,12 +28,6 @@ func (l localItem) lacksSource() bool { return l.imported && l.source == "" }
 
 // inspectAppliance lists the items that may be copies from the given mounts, and decides which of them may be updated.
 func (m *migration) inspectAppliance(ctx context.Context, mounts []sourceMount, wholeServer bool) error {
-	if m.update {
-		if err := m.checkUpdateSupport(ctx); err != nil {
-			return err
-		}
-	}
-
 	// A mount that the source has removed may have its copies in any store.
 	selected := func(store string) bool {
 		return wholeServer || slices.ContainsFunc(mounts, func(mount sourceMount) bool { return m.copiesTo(mount, store) })
@@ -213,7 +207,7 @@ func (m *migration) reportUnattributed(ctx context.Context, mounts []sourceMount
 			m.checkRemoval(ctx, item, mount, at)
 		case here.source != "":
 			item.report(kindOnlyHere, "exists only here, as a copy from "+here.source, "")
-		case here.imported || m.fields.unsupported.Load():
+		case here.imported:
 			m.checkUnknownOrigin(ctx, item, mount, at)
 		default:
 			item.report(kindOnlyHere, "exists only here", "")

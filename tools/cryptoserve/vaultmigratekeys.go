@@ -91,9 +91,7 @@ func (m *migration) adviseExport(ctx context.Context, item *migrationItem, f bac
 	if err := m.openUpload(ctx); err != nil {
 		return err
 	}
-	_, err := m.upload.send(ctx, f, nil, true)
-	unchecked := m.fields.unsupported.Load() && concernsOneItem(err) // release 1.4.0 requires the key material
-	if err != nil && !unchecked {
+	if _, err := m.upload.send(ctx, f, nil, true); err != nil {
 		return err
 	}
 	if f.exists { // a key that has never been exported cannot be its original
@@ -102,9 +100,6 @@ func (m *migration) adviseExport(ctx context.Context, item *migrationItem, f bac
 	}
 
 	text := "the key lacks an export flag; once set, the flags cannot be cleared"
-	if unchecked {
-		text += "; this server cannot check beforehand whether it accepts the key"
-	}
 	if key.Imported && key.Signs {
 		text += "; do not set them if only a public key was imported at the source"
 	}
@@ -117,9 +112,7 @@ func (m *migration) openUpload(ctx context.Context) error {
 		return nil
 	}
 
-	upload := &transitUpload{
-		app: m.app, client: m.client, fields: &m.fields, keepDeleted: !m.recreate, update: m.update, adopt: m.adopt,
-	}
+	upload := &transitUpload{app: m.app, client: m.client, keepDeleted: !m.recreate, update: m.update, adopt: m.adopt}
 	if err := upload.open(ctx); err != nil {
 		return err
 	}

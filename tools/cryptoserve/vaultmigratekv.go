@@ -270,18 +270,9 @@ func settingsAdvice(difference, store string, source *wire.SecretImportRequest) 
 		applianceCommand("write", path), source.RequireCAS, source.MaxVersions, lifetime)
 }
 
-func (s *storeCopy) post(
-	ctx context.Context, request wire.SecretImportRequest, dryRun bool,
-) (result wire.SecretImportResponse, err error) {
+func (s *storeCopy) post(ctx context.Context, request wire.SecretImportRequest, dryRun bool) (wire.SecretImportResponse, error) {
 	request.DryRun = dryRun
-	err = s.fields.send(func(supported bool) (err error) {
-		if !supported {
-			request.Source = ""
-			request.SourceName = ""
-		}
-		result, err = callWithTimeout(ctx, s.app, s.client, withArgs((*client.Client).ImportSecret, s.store, request))
-		return err
-	})
+	result, err := callWithTimeout(ctx, s.app, s.client, withArgs((*client.Client).ImportSecret, s.store, request))
 	return result, cmp.Or(err, conflictError(result.Conflict))
 }
 

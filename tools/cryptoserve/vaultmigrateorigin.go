@@ -13,8 +13,7 @@ type mountID struct {
 	name      string
 }
 
-// String returns the source that is recorded with a copy, so its format must never change. The UUID precedes the name,
-// because the CLI of release 1.5.0 would take it for part of the name, and report that mount's copies as removed.
+// String returns the source that is recorded with a copy, so its format must never change.
 func (id mountID) String() string {
 	text := id.address
 	if id.namespace != "" {

@@ -3,14 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 	"unicode"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 )
 
@@ -29,18 +27,6 @@ func unescapedName(name string) (string, bool) {
 }
 
 func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath() }
-
-// checkUpdateSupport returns an error if the cluster cannot update copies yet.
-func (m *migration) checkUpdateSupport(ctx context.Context) error {
-	// A dry run without a path needs no store, and reads no secret.
-	const name = "migration-check"
-	probe := wire.SecretImportRequest{DryRun: true, Update: true, Source: name}
-	_, err := callWithTimeout(ctx, m.app, m.client, withArgs((*client.Client).ImportSecret, name, probe))
-	if rejectsUnknownField(err) {
-		return errors.New("--update requires release 1.5.0 on every node; upgrade the appliance, or omit the flag")
-	}
-	return err
-}
 
 // askToAdopt asks whether the copies without a recorded source came from this run's mounts. If it cannot ask, the
 // report lists those that differ.

@@ -12,16 +12,6 @@ import (
 	"cryptoserve/api/wire"
 )
 
-func TestMigrationToAnOlderServer(t *testing.T) {
-	b := newMigrationBench(t, fakeSource(oneSecret+`kv/data/db?version=3 {"data":{"p":"third"}}`))
-	b.old = true
-
-	if written := b.run(t, exitError, "--update requires release 1.5.0", "--update"); written != "" {
-		t.Errorf("wrote %s, want nothing", written)
-	}
-	b.run(t, 0, "secrets: 1 copied and verified")
-}
-
 // Copies store these texts, so another format would end their updates.
 func TestMigrationSourceID(t *testing.T) {
 	for _, c := range []struct{ address, namespace, mount, uuid, want string }{

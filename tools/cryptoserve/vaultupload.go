@@ -6,7 +6,6 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"cryptoserve/api/client"
@@ -21,27 +20,6 @@ const (
 	importPairRenewal = 30 * time.Minute
 )
 
-// importFields remembers whether the server rejects the request fields that release 1.5.0 added to imports.
-type importFields struct{ unsupported atomic.Bool }
-
-// send sends a request, and repeats it without those fields if the server does not know them.
-func (f *importFields) send(request func(supported bool) error) error {
-	if !f.unsupported.Load() {
-		if err := request(true); !rejectsUnknownField(err) {
-			return err
-		}
-		f.unsupported.Store(true)
-	}
-	return request(false)
-}
-
-// rejectsUnknownField reports whether a node does not know a field of the request. Release 1.4.0 distinguishes that
-// from an invalid value only by this text.
-func rejectsUnknownField(err error) bool {
-	problem, ok := errors.AsType[*client.Error](err)
-	return ok && len(problem.Fields) > 0 && problem.Fields[0].Detail == "is not recognized"
-}
-
 // transitUpload sends transit keys to the server, all wrapped under one import key pair.
 type transitUpload struct {
 	app      *app
@@ -51,7 +29,6 @@ type transitUpload struct {
 	// keepDeleted rejects a key whose name belongs to a deleted one.
 	keepDeleted   bool
 	update, adopt bool // as in migration
-	fields        *importFields
 }
 
 func (u *transitUpload) open(ctx context.Context) (err error) {
@@ -108,7 +85,7 @@ func (u *transitUpload) submit(ctx context.Context, f backupFile, dryRun bool) (
 // merge adds the response for one part of a key, except for its lists of versions.
 func (k *vaultImportKey) merge(res *wire.TransitImportResponse) {
 	k.Created = k.Created || res.Created
-	k.Changed = k.Changed || res.Changed || len(res.Added) > 0 // release 1.4.0 reports only the versions
+	k.Changed = k.Changed || res.Changed
 	k.Updated = k.Changed && !k.Created
 	k.Warning = cmp.Or(k.Warning, res.Warning)
 	k.MetadataConflict = res.MetadataConflict
@@ -126,8 +103,7 @@ func (u *transitUpload) predictSettings(f backupFile, key *vaultImportKey) {
 	}
 
 	updates := u.update && key.MetadataConflict == nil
-	follows := key.Created || updates
-	if follows && !u.fields.unsupported.Load() {
+	if key.Created || updates {
 		key.MinEncryptionVersion = f.key.MinEncryptionVersion
 	}
 }
@@ -190,17 +166,6 @@ func (u *transitUpload) send(
 		request.Versions = append(request.Versions, wrapped)
 	}
 
-	err = u.fields.send(func(supported bool) (err error) {
-		if !supported {
-			request.Source = ""
-			request.SourceName = ""
-			request.MinEncryptionVersion = 0
-		}
-		if !supported && f.exists { // release 1.4.0 would raise the minimum
-			request.MinDecryptionVersion = 0
-		}
-		res, err = callWithTimeout(ctx, u.app, u.client, withArgs((*client.Client).ImportTransitKey, u.pair.ImportID, request))
-		return err
-	})
+	res, err = callWithTimeout(ctx, u.app, u.client, withArgs((*client.Client).ImportTransitKey, u.pair.ImportID, request))
 	return res, cmp.Or(err, conflictError(res.Conflict))
 }
