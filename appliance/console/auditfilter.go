@@ -68,13 +68,6 @@ func parseAuditFilter(query url.Values) auditFilter {
 	if object := query.Get("object"); strings.HasPrefix(object, "secret:") { // a path can end in a space
 		f.Set("object", object)
 	}
-	// Links from earlier releases use these two parameters.
-	if id := strings.TrimSpace(query.Get("subject_id")); id != "" {
-		f.Set("subject", id)
-	}
-	if query.Get("changes") != "" {
-		f.Set("category", changesCategory)
-	}
 	return f
 }
 

@@ -118,10 +118,6 @@ func backupReportSections(r *wire.BackupReport) []section {
 		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed", countCell(r.Replaced)})
 	}
 	parts = append(parts, excludedKeySections(r.ExcludedKeys)...)
-	if r.FinalizesVersion != 0 {
-		parts = append(parts, section{Title: "Finalized by a restore", Text: []string{fmt.Sprintf("Cluster protocol "+
-			"version %d. Nodes cannot be rolled back to an earlier release afterward.", r.FinalizesVersion)}})
-	}
 	return append(restorePlanSections(r, alerts), parts...)
 }
 

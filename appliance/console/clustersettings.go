@@ -130,7 +130,7 @@ func nodeSettingsTable(v *request, nodes []wire.NodeSettings) *table {
 			row[1], row[2] = countCell(n.Revision), listCell(n.Overridden, "none")
 			row[3].Buttons = v.buttons(n.ID, "adopt-cluster-settings")
 		} else if n.Reachable {
-			row[1] = text("older version")
+			row[1] = text("not reported")
 		}
 		t.Rows = append(t.Rows, row)
 	}

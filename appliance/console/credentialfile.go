@@ -53,13 +53,9 @@ func issueCredentialFile(
 		AppID: a.ID, AppName: a.Name, Environment: a.Environment, AccessToken: issued.AccessToken,
 		RefreshToken: issued.RefreshToken, Server: me.Server, Servers: issued.Servers, CA: me.CACertificates,
 	}
-	validity := "Its client key does not expire, and replicas can share the file read-only."
-	if issued.ClientKeyID == "" {
-		validity = "It has no client key, which requires cluster protocol version 4. Keep the file writable and do not copy it."
-	} else {
-		key.ID, key.Application, key.Tenant = issued.ClientKeyID, a.ID, a.TenantID
-		content.ClientKey = key
-	}
+	key.ID, key.Application, key.Tenant = issued.ClientKeyID, a.ID, a.TenantID
+	content.ClientKey = key
+
 	var encoded strings.Builder
 	if err := credentials.Encode(&encoded, content); err != nil {
 		return outcome{}, err
@@ -67,7 +63,8 @@ func issueCredentialFile(
 	download := section{
 		Title: "Credential file",
 		Text: []string{
-			"Download the file now and protect it like a password. It is not stored and is shown only once. " + validity,
+			"Download the file now and protect it like a password. It is not stored and is shown only once. " +
+				"Its client key does not expire, and replicas can share the file read-only.",
 			"The file trusts the appliance's certificates. If a proxy terminates TLS, set CRYPTOSERVE_CA to the proxy's CA.",
 		},
 		Code: &code{Label: content.FileName(), Text: encoded.String(), File: content.FileName()},

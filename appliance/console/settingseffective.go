@@ -34,7 +34,7 @@ func configuredValue(s *wire.ClusterSettings, n *wire.NodeSettings, f *settingsf
 		return settingValue{n.FromFile[own].Value, "cluster setting and node configuration"}
 	case own >= 0:
 		return settingValue{n.FromFile[own].Value, "node configuration"}
-	case overridden: // an older version does not report the value
+	case overridden: // a local entry hides the cluster's entry of the same name
 		return settingValue{source: "the value in the node's file"}
 	case stored != "" && setup >= 0: // a directory target stays beside the cluster's targets
 		return settingValue{stored + ", " + n.FromSetup[setup].Value, "cluster setting and initial setup"}
