@@ -1965,11 +1965,9 @@ paths:
       description: >-
         Returns about 1 MiB of complete lines in order, each a JSON object. Pass the `seq` of the last line as `after`
         to continue; an empty response marks the end. Records that the caller may not see are reduced to `v`, `seq` and
-        `hash`, so the hash chain and Merkle tree can still be verified. So are records with fields of cluster
-        protocol version 4 if the caller is the Go client of an earlier release, which cannot parse them. Every caller
-        may see `audit.tally` records. The first request writes one audit record for
-        the whole range up to `last`. For one hour, follow-up requests write no record and return the same
-        `Audit-Receipt`.
+        `hash`, so the hash chain and Merkle tree can still be verified. Every caller may see `audit.tally` records.
+        The first request writes one audit record for the whole range up to `last`. For one hour, follow-up requests
+        write no record and return the same `Audit-Receipt`.
       tags: [system]
       x-roles: [admin, owner, operator, auditor]
       x-states: [operational, degraded]
@@ -2610,7 +2608,7 @@ paths:
       description: >-
         Creates a named key that refers to the key pair, or adds a version to the adopted key with that name. Every node
         must verify the key pair with a test operation. Another administrator of the tenant must approve, unless it is
-        the caller's own tenant and has no independent approver. Requires cluster protocol version 4.
+        the caller's own tenant and has no independent approver.
       tags: [keys]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -2937,7 +2935,7 @@ paths:
       summary: Schedules the destruction of an imported master key with all of its key versions
       description: >-
         The keys stop working immediately and are destroyed after the tenant's waiting period. The request is rejected if one of
-        them decrypted anything within the last waiting period, or until cluster protocol version 4 is finalized.
+        them decrypted anything within the last waiting period.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3390,7 +3388,7 @@ paths:
         A different value, or one that was deleted or destroyed here, is a conflict. With `update`, a copy that only
         imports have written takes a different value under a new number instead; send the current version first. Its
         labels follow too, and no version is pruned. Without `path`, the request sets
-        the store's settings, if the store has neither settings nor secrets. Requires cluster protocol version 6.
+        the store's settings, if the store has neither settings nor secrets.
       tags: [secrets]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3504,8 +3502,8 @@ paths:
       summary: Imports a key from another KMIP server under its existing ID
       description: >-
         The ID has 1 to 128 letters, digits and characters of `_.:=+-`, and is case-sensitive. The request fails with 409
-        if an object in any of the tenant's stores has the ID, or had it and was destroyed. It needs cluster protocol
-        version 6, and is denied while the tenant has the approval rule kmip-client.enroll.
+        if an object in any of the tenant's stores has the ID, or had it and was destroyed. It is denied
+        while the tenant has the approval rule kmip-client.enroll.
       tags: [kmip]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -4533,8 +4531,7 @@ paths:
       operationId: addClientKey
       summary: Adds a client key to an application and issues tokens for its credential file
       description: >-
-        The application's other credentials remain valid. An application has at most 32 client keys. Requires cluster
-        protocol version 4.
+        The application's other credentials remain valid. An application has at most 32 client keys.
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -7677,8 +7674,6 @@ paths:
     post:
       operationId: rejectClusterRequest
       summary: Rejects or withdraws a request that awaits a second operator
-      description: >-
-        Rejecting a restore or the retirement of a master key requires cluster protocol version 6.
       tags: [approvals]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -8160,7 +8155,7 @@ paths:
       summary: Accepts a finding instead of fixing it
       description: >-
         Only a finding that the health report lists as acceptable can be accepted. It is reported again if its detail
-        changes, or if it recurs after it was resolved. Requires cluster protocol version 6.
+        changes, or if it recurs after it was resolved.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -8197,8 +8192,7 @@ paths:
       summary: Changes the recorded approvers
       description: >-
         If the change needs a second approver, it is stored and the status is 403. It is applied when another approver
-        sends the same request within 24 hours. Only an owner can request to enable or disable the mode. Requires
-        cluster protocol version 6.
+        sends the same request within 24 hours. Only an owner can request to enable or disable the mode.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -8303,7 +8297,6 @@ paths:
         replaces the caller's own pending change, with a warning. Returns 409 if another operator's change is pending.
         The sections sign_in, workload_identity and audit, and moving the audit
         archive's target, also require the owner role. Returns 403 if a provider lacks its tenant's consent.
-        Requires cluster protocol version 5.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -8755,7 +8748,7 @@ paths:
       description: >-
         The node serves it within seconds, so clients must already trust its root CA. If the change needs a second
         approver, it is stored and the status is 403. It is applied when another approver sends the same chain, or its
-        digest, for the same node within 24 hours. Dual control requires cluster protocol version 6.
+        digest, for the same node within 24 hours.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -9059,7 +9052,7 @@ paths:
       summary: Cancels the master key rotation in progress
       description: >-
         Nothing is encrypted under the new generation yet. The nodes delete the keys that the cluster created for it;
-        keys that were created with the HSM vendor's utility are not deleted. Requires cluster protocol version 4.
+        keys that were created with the HSM vendor's utility are not deleted.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -9097,7 +9090,7 @@ paths:
       description: >-
         Existing keys and secrets move to a master key generation only after every standby holds it. This operation ends
         the wait for the standbys that lack the generation now. If one of them is promoted before it receives the
-        generation, those keys and secrets are unusable. Requires cluster protocol version 5.
+        generation, those keys and secrets are unusable.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -10935,10 +10928,10 @@ components:
           type: string
           maxLength: 1024
           description: >-
-            Identifies the server and mount that the item comes from. From cluster protocol version 7 on, a new copy
-            records it. It must not contain a credential.
+            Identifies the server and mount that the item comes from. A new copy records it.
+            It must not contain a credential.
         source_name: { type: string, maxLength: 1024, description: The item's name in that mount. The default is its name here. }
-        update: { type: boolean, description: "Let an existing copy follow its recorded source. Requires `source` and cluster protocol version 7." }
+        update: { type: boolean, description: "Let an existing copy follow its recorded source. Requires `source`." }
         adopt: { type: boolean, description: "Record the source on a copy that has none. Requires `update`." }
     TransitImportVersion:
       type: object
@@ -11949,9 +11942,9 @@ components:
         user: { type: string, maxLength: 128, description: "The user ID. For a deleted user, the name is also accepted." }
         left: { type: boolean, description: Whether the user has left the organization and should be disabled. }
         revoke_applications: { type: boolean, description: "Whether to revoke the tokens, client keys and workload bindings of the applications that the user created, and those that the user issued for other applications, along with the static issuer keys that the user set." }
-        revoke_keys: { type: boolean, description: "Like revoke_applications, but also revokes client certificates and self-managed keys. Requires cluster protocol version 5." }
+        revoke_keys: { type: boolean, description: "Like revoke_applications, but also revokes client certificates and self-managed keys." }
         hand_over_to: { type: string, maxLength: 128, description: The ID of another user who takes over the applications that this user created. }
-        overlap_seconds: { type: integer, format: uint32, minimum: 0, maximum: 2592000, description: "With hand_over_to, how long the current credentials of those applications stay valid. The default, 0, sets no limit. Requires cluster protocol version 6." }
+        overlap_seconds: { type: integer, format: uint32, minimum: 0, maximum: 2592000, description: "With hand_over_to, how long the current credentials of those applications stay valid. The default, 0, sets no limit." }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     NodeIncident:
       type: object
@@ -12303,10 +12296,10 @@ components:
           type: string
           maxLength: 1024
           description: >-
-            Identifies the server and mount that the item comes from. From cluster protocol version 7 on, a new copy
-            records it. It must not contain a credential.
+            Identifies the server and mount that the item comes from. A new copy records it.
+            It must not contain a credential.
         source_name: { type: string, maxLength: 1024, description: The item's name in that mount. The default is its name here. }
-        update: { type: boolean, description: "Let an existing copy follow its recorded source. Requires `source` and cluster protocol version 7." }
+        update: { type: boolean, description: "Let an existing copy follow its recorded source. Requires `source`." }
         adopt: { type: boolean, description: "Record the source on a copy that has none. Requires `update`." }
     SecretImportVersion:
       type: object
@@ -12607,7 +12600,7 @@ components:
       properties:
         name: { type: string, maxLength: 128, description: A note on where the token is used. }
         approle: { type: boolean, description: Issues a secret ID for AppRole logins instead of a token. }
-        short: { type: boolean, description: "Issues a token of 30 characters, for use as a PKCS#11 PIN. Requires cluster protocol version 7, and cannot be combined with approle." }
+        short: { type: boolean, description: "Issues a token of 30 characters, for use as a PKCS#11 PIN. It cannot be combined with approle." }
         ttl_seconds: { type: integer, minimum: 0, maximum: 315360000, description: The token expires unless it is renewed within this time. 0 or absent means that it needs no renewal. }
         lifetime_seconds: { type: integer, minimum: 0, maximum: 315360000, description: The token expires after this time even if it is renewed. 0 or absent means no limit. }
     RevokeOpaqueTokenRequest:
@@ -12777,8 +12770,8 @@ components:
     RegisteredClientKeyID:
       type: string
       description: >-
-        The ID of the client key in the request. It is absent if the key was not registered, because the cluster has not
-        finalized protocol version 4 or because a self-registering application already has 32 client keys.
+        The ID of the client key in the request. It is absent if the key was not registered, because a
+        self-registering application already has 32 client keys.
     AddClientKeyRequest:
       type: object
       additionalProperties: false
@@ -12944,7 +12937,6 @@ components:
           type: boolean
           description: >-
             Set only when a user asks for this registration. Without it, a revoked or deleted application gets status 409.
-            The CLI's User-Agent implies it. Earlier releases reject the field with status 400; retry without it.
     RegisterResponse:
       type: object
       additionalProperties: false
@@ -14003,7 +13995,7 @@ components:
               use: { type: string, description: "The certificate's use: cluster-ca, former-cluster-ca, api-ca (once it replaces the cluster CA for clients), cluster (the cluster port), api or kmip." }
               not_before: { type: string, format: date-time }
               not_after: { type: string, format: date-time }
-              identity: { $ref: "#/components/schemas/CertificateIdentity", description: Absent if the node runs an older version. }
+              identity: { $ref: "#/components/schemas/CertificateIdentity" }
         activity:
           description: >-
             Statistics on the cryptographic operations of the reachable nodes, one entry per minute for the last hour,
@@ -14051,7 +14043,7 @@ components:
         command_version: { type: integer, minimum: 0, maximum: 4294967295, description: The newest cluster protocol version that the node supports. }
         program: { type: string }
         installed: { type: string, description: "The version installed on the host, which runs after a restart. Absent if unknown." }
-        process: { $ref: "#/components/schemas/NodeProcess", description: Absent if the node is unreachable or runs an older version. }
+        process: { $ref: "#/components/schemas/NodeProcess", description: Absent if the node is unreachable. }
         token: { $ref: "#/components/schemas/MemberToken", description: The HSM status. Absent if the node is unreachable. }
         now: { $ref: "#/components/schemas/MemberState", description: The current status. Absent for a removed node. }
         standby: { type: boolean, description: "True for a standby, a permanent non-voter that serves no requests." }
@@ -14197,7 +14189,7 @@ components:
     RequestedRestore:
       type: object
       description: >-
-        The options that the approver of a restore must repeat. Before cluster protocol version 6, they are not recorded.
+        The options that the approver of a restore must repeat. A request from before cluster protocol version 6 has none.
       additionalProperties: false
       required: [force, new_cluster, ignore_problems, use_backup_keys]
       properties:
@@ -14377,7 +14369,7 @@ components:
           type: integer
           minimum: 0
           maximum: 4294967295
-          description: The cluster protocol version that a restore finalizes first, if it needs a newer one.
+          description: Always absent, because a restore in place does not change the cluster protocol version.
         tokens: { type: string, description: "A description of which HSMs are known to be able to decrypt the backup, with any recommended operator action." }
         excluded_keys:
           type: array
@@ -14735,7 +14727,7 @@ components:
         reachable: { type: boolean }
         reported:
           type: boolean
-          description: "False if the node is unreachable or runs an older version. The other fields are then empty."
+          description: "False if the node is unreachable or has not applied the settings yet. The other fields are then empty."
         revision:
           type: integer
           format: uint32
@@ -14752,7 +14744,7 @@ components:
         from_file:
           type: array
           items: { $ref: "#/components/schemas/SettingFromSetup" }
-          description: "The values in effect for the keys in the node's own configuration. Older nodes omit them."
+          description: "The values in effect for the keys in the node's own configuration."
         pending:
           type: array
           items: { type: string }
@@ -15278,7 +15270,7 @@ components:
           items: { type: string, maxLength: 512 }
           description: >-
             The IDs of up to 32 login providers and workload issuers that operators may configure for the tenant. If omitted
-            from an update, the list is unchanged. Requires cluster protocol version 6.
+            from an update, the list is unchanged.
         providers:
           type: array
           items: { type: string, maxLength: 512 }
@@ -15331,7 +15323,7 @@ components:
           items: { type: string, maxLength: 512 }
           description: >-
             The IDs of up to 32 login providers and workload issuers that operators may configure for the tenant. If omitted
-            from an update, the list is unchanged. Requires cluster protocol version 6.
+            from an update, the list is unchanged.
         providers:
           type: array
           items: { type: string, maxLength: 512 }

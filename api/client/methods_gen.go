@@ -670,7 +670,7 @@ func (c *Client) WithdrawVersion(ctx context.Context, keyID string, reason strin
 //
 // Creates a named key that refers to the key pair, or adds a version to the adopted key with that name. Every node
 // must verify the key pair with a test operation. Another administrator of the tenant must approve, unless it is
-// the caller's own tenant and has no independent approver. Requires cluster protocol version 4.
+// the caller's own tenant and has no independent approver.
 //
 // It calls POST /api/v1/key-adoptions. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) AdoptKey(ctx context.Context, req wire.AdoptKeyRequest) (Changed[wire.Key], error) {
@@ -924,7 +924,7 @@ func (c *Client) CancelSecretDestruction(ctx context.Context, store string, req 
 // different value, or one that was deleted or destroyed here, is a conflict. With update, a copy that only imports
 // have written takes a different value under a new number instead; send the current version first. Its labels
 // follow too, and no version is pruned. Without path, the request sets the store's settings, if the store has
-// neither settings nor secrets. Requires cluster protocol version 6.
+// neither settings nor secrets.
 //
 // It calls POST /api/v1/secret-stores/{store}/import.
 func (c *Client) ImportSecret(ctx context.Context, store string, req wire.SecretImportRequest) (wire.SecretImportResponse, error) {
@@ -952,8 +952,8 @@ func (c *Client) KMIPObject(ctx context.Context, id string) (wire.KMIPObject, er
 // ImportKMIPObject imports a key from another KMIP server under its existing ID.
 //
 // The ID has 1 to 128 letters, digits and characters of _.:=+-, and is case-sensitive. The request fails with 409
-// if an object in any of the tenant's stores has the ID, or had it and was destroyed. It needs cluster protocol
-// version 6, and is denied while the tenant has the approval rule kmip-client.enroll.
+// if an object in any of the tenant's stores has the ID, or had it and was destroyed. It is denied while the tenant
+// has the approval rule kmip-client.enroll.
 //
 // It calls POST /api/v1/kmip/objects/{object}/import. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ImportKMIPObject(ctx context.Context, id string, req wire.ImportKMIPObjectRequest) (wire.KMIPObject, error) {
@@ -1349,8 +1349,7 @@ func (c *Client) RevokeTokens(ctx context.Context, id string) error {
 
 // AddClientKey adds a client key to an application and issues tokens for its credential file.
 //
-// The application's other credentials remain valid. An application has at most 32 client keys. Requires cluster
-// protocol version 4.
+// The application's other credentials remain valid. An application has at most 32 client keys.
 //
 // It calls POST /api/v1/applications/{application}/client-keys. It is not retried if the outcome of an attempt is
 // unknown.
@@ -2556,8 +2555,6 @@ func (c *Client) ClusterRequests(ctx context.Context) (wire.ClusterRequests, err
 
 // RejectClusterRequest rejects or withdraws a request that awaits a second operator.
 //
-// Rejecting a restore or the retirement of a master key requires cluster protocol version 6.
-//
 // It calls POST /api/v1/cluster/requests/reject. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RejectClusterRequest(ctx context.Context, req wire.ClusterRequestRejection) error {
 	_, err := call[struct{}](ctx, c, operation{
@@ -2737,7 +2734,7 @@ func (c *Client) ConfirmClock(ctx context.Context) error {
 // AcceptFinding accepts a finding instead of fixing it.
 //
 // Only a finding that the health report lists as acceptable can be accepted. It is reported again if its detail
-// changes, or if it recurs after it was resolved. Requires cluster protocol version 6.
+// changes, or if it recurs after it was resolved.
 //
 // It calls POST /api/v1/cluster/accept-finding. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) AcceptFinding(ctx context.Context, code string) (wire.AcceptedFinding, error) {
@@ -2752,8 +2749,7 @@ func (c *Client) AcceptFinding(ctx context.Context, code string) (wire.AcceptedF
 // ChangeDualControl changes the recorded approvers.
 //
 // If the change needs a second approver, it is stored and the status is 403. It is applied when another approver
-// sends the same request within 24 hours. Only an owner can request to enable or disable the mode. Requires cluster
-// protocol version 6.
+// sends the same request within 24 hours. Only an owner can request to enable or disable the mode.
 //
 // It calls POST /api/v1/cluster/dual-control. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangeDualControl(ctx context.Context, req wire.DualControlChange) (wire.DualControl, error) {
@@ -2799,8 +2795,7 @@ func (c *Client) ClusterSettings(ctx context.Context) (wire.ClusterSettings, err
 // only describe an effect do not. Under dual control, the change stays pending for one day, until a second operator
 // approves it or sends the same request; it replaces the caller's own pending change, with a warning. Returns 409
 // if another operator's change is pending. The sections sign_in, workload_identity and audit, and moving the audit
-// archive's target, also require the owner role. Returns 403 if a provider lacks its tenant's consent. Requires
-// cluster protocol version 5.
+// archive's target, also require the owner role. Returns 403 if a provider lacks its tenant's consent.
 //
 // It calls PATCH /api/v1/cluster/settings. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangeClusterSettings(ctx context.Context, req wire.ChangeClusterSettingsRequest) (wire.ClusterSettingsChange, error) {
@@ -2983,7 +2978,7 @@ func (c *Client) CheckNodeCertificate(ctx context.Context, id string, req wire.C
 //
 // The node serves it within seconds, so clients must already trust its root CA. If the change needs a second
 // approver, it is stored and the status is 403. It is applied when another approver sends the same chain, or its
-// digest, for the same node within 24 hours. Dual control requires cluster protocol version 6.
+// digest, for the same node within 24 hours.
 //
 // It calls POST /api/v1/cluster/members/{member}/certificate/install. It is not retried if the outcome of an
 // attempt is unknown.
@@ -3113,7 +3108,7 @@ func (c *Client) RotateMasterKey(ctx context.Context, req wire.RotateMasterKeyRe
 // CancelRotation cancels the master key rotation in progress.
 //
 // Nothing is encrypted under the new generation yet. The nodes delete the keys that the cluster created for it;
-// keys that were created with the HSM vendor's utility are not deleted. Requires cluster protocol version 4.
+// keys that were created with the HSM vendor's utility are not deleted.
 //
 // It calls POST /api/v1/cluster/master-keys/cancel. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) CancelRotation(ctx context.Context) (wire.MasterKeys, error) {
@@ -3128,7 +3123,7 @@ func (c *Client) CancelRotation(ctx context.Context) (wire.MasterKeys, error) {
 //
 // Existing keys and secrets move to a master key generation only after every standby holds it. This operation ends
 // the wait for the standbys that lack the generation now. If one of them is promoted before it receives the
-// generation, those keys and secrets are unusable. Requires cluster protocol version 5.
+// generation, those keys and secrets are unusable.
 //
 // It calls POST /api/v1/cluster/master-keys/waive-standbys. It is not retried if the outcome of an attempt is
 // unknown.

@@ -154,8 +154,8 @@ func TestRemovingClientKeyRevokesItsFile(t *testing.T) {
 	}
 }
 
-// TestUnsavedRefreshKeepsItsExpiry simulates an earlier SDK release with a read-only file, which always presents the
-// original refresh token.
+// TestUnsavedRefreshKeepsItsExpiry simulates a client that ignores the client key and has a read-only file. It always
+// presents the original refresh token.
 func TestUnsavedRefreshKeepsItsExpiry(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -38,7 +38,7 @@ func restoreSpec(in wire.RehearseBackupRequest) (backups.RestoreSpec, error) {
 	return spec, nil
 }
 
-// setPlanLists fills the four lists that released clients read.
+// setPlanLists fills the four lists that the API offers besides the plan.
 func setPlanLists(out *wire.BackupReport, p *entity.RestorePlan, detail entity.PlanDetail) {
 	list := func(l entity.Listing) ([]string, int) {
 		if detail == entity.DetailAll {

@@ -72,7 +72,7 @@ func TestInvariant25ReadyNodeWithoutQuorumReleasesItsClient(t *testing.T) {
 	}
 }
 
-// Released clients wait 30 seconds.
+// Clients wait 30 seconds by default.
 func TestRevocationFitsIntoTheClientsTimeout(t *testing.T) {
 	if longest := server.DefaultLimits().ChangeTimeout + fence.Lease; longest >= 29*time.Second {
 		t.Errorf("a revocation can take %v", longest)

@@ -1070,12 +1070,12 @@ type TransitImportRequest struct {
 	KeepDeleted bool `json:"keep_deleted,omitempty"`
 	// The oldest version that may encrypt, sign or compute an HMAC. An existing key takes it only with update.
 	MinEncryptionVersion uint32 `json:"min_encryption_version,omitzero"`
-	// Identifies the server and mount that the item comes from. From cluster protocol version 7 on, a new copy records
-	// it. It must not contain a credential.
+	// Identifies the server and mount that the item comes from. A new copy records it. It must not contain a
+	// credential.
 	Source string `json:"source,omitempty"`
 	// The item's name in that mount. The default is its name here.
 	SourceName string `json:"source_name,omitempty"`
-	// Let an existing copy follow its recorded source. Requires source and cluster protocol version 7.
+	// Let an existing copy follow its recorded source. Requires source.
 	Update bool `json:"update,omitzero"`
 	// Record the source on a copy that has none. Requires update.
 	Adopt bool `json:"adopt,omitzero"`
@@ -2074,13 +2074,12 @@ type PersonIncident struct {
 	// Whether to revoke the tokens, client keys and workload bindings of the applications that the user created, and
 	// those that the user issued for other applications, along with the static issuer keys that the user set.
 	RevokeApplications bool `json:"revoke_applications,omitempty"`
-	// Like revoke_applications, but also revokes client certificates and self-managed keys. Requires cluster protocol
-	// version 5.
+	// Like revoke_applications, but also revokes client certificates and self-managed keys.
 	RevokeKeys bool `json:"revoke_keys,omitempty"`
 	// The ID of another user who takes over the applications that this user created.
 	HandOverTo string `json:"hand_over_to,omitempty"`
 	// With hand_over_to, how long the current credentials of those applications stay valid. The default, 0, sets no
-	// limit. Requires cluster protocol version 6.
+	// limit.
 	OverlapSeconds uint32 `json:"overlap_seconds,omitempty"`
 	// If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest
 	// from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request fails
@@ -2373,12 +2372,12 @@ type SecretImportRequest struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// Import a secret again that was destroyed together with its store.
 	Recreate bool `json:"recreate,omitempty"`
-	// Identifies the server and mount that the item comes from. From cluster protocol version 7 on, a new copy records
-	// it. It must not contain a credential.
+	// Identifies the server and mount that the item comes from. A new copy records it. It must not contain a
+	// credential.
 	Source string `json:"source,omitempty"`
 	// The item's name in that mount. The default is its name here.
 	SourceName string `json:"source_name,omitempty"`
-	// Let an existing copy follow its recorded source. Requires source and cluster protocol version 7.
+	// Let an existing copy follow its recorded source. Requires source.
 	Update bool `json:"update,omitzero"`
 	// Record the source on a copy that has none. Requires update.
 	Adopt bool `json:"adopt,omitzero"`
@@ -2724,8 +2723,7 @@ type IssueOpaqueTokenRequest struct {
 	Name string `json:"name,omitempty"`
 	// Issues a secret ID for AppRole logins instead of a token.
 	AppRole bool `json:"approle,omitempty"`
-	// Issues a token of 30 characters, for use as a PKCS#11 PIN. Requires cluster protocol version 7, and cannot be
-	// combined with approle.
+	// Issues a token of 30 characters, for use as a PKCS#11 PIN. It cannot be combined with approle.
 	Short bool `json:"short,omitzero"`
 	// The token expires unless it is renewed within this time. 0 or absent means that it needs no renewal.
 	TTLSeconds int `json:"ttl_seconds,omitzero"`
@@ -3016,8 +3014,8 @@ type ChangeApplicationRequest struct {
 type IssuedApplication struct {
 	Application Application `json:"application"`
 	IssuedTokens
-	// The ID of the client key in the request. It is absent if the key was not registered, because the cluster has not
-	// finalized protocol version 4 or because a self-registering application already has 32 client keys.
+	// The ID of the client key in the request. It is absent if the key was not registered, because a self-registering
+	// application already has 32 client keys.
 	ClientKeyID string `json:"client_key_id,omitempty"`
 	// Base URLs of the service name, if any, and of the cluster's nodes and standbys, if it has several.
 	Servers []string `json:"servers,omitempty"`
@@ -3097,7 +3095,6 @@ type RegisterRequest struct {
 	Description string        `json:"description,omitempty"`
 	ClientKey   *NewClientKey `json:"client_key,omitempty"`
 	// Set only when a user asks for this registration. Without it, a revoked or deleted application gets status 409.
-	// The CLI's User-Agent implies it. Earlier releases reject the field with status 400; retry without it.
 	Explicit bool `json:"explicit,omitempty"`
 }
 
@@ -3116,8 +3113,8 @@ type RegisterResponse struct {
 	Servers []string `json:"servers,omitempty"`
 	// The tid claim of the application's access tokens.
 	TenantID string `json:"tenant_id,omitempty"`
-	// The ID of the client key in the request. It is absent if the key was not registered, because the cluster has not
-	// finalized protocol version 4 or because a self-registering application already has 32 client keys.
+	// The ID of the client key in the request. It is absent if the key was not registered, because a self-registering
+	// application already has 32 client keys.
 	ClientKeyID string `json:"client_key_id,omitempty"`
 }
 
@@ -3996,7 +3993,7 @@ type ClusterMember struct {
 	Now *MemberState `json:"now,omitempty"`
 	// A warning that a removed node's HSM still holds the cluster keys, with the recommended operator action.
 	StillKnows string `json:"still_knows,omitempty"`
-	// Absent if the node is unreachable or runs an older version.
+	// Absent if the node is unreachable.
 	Process *NodeProcess `json:"process,omitempty"`
 	// The HSM status. Absent if the node is unreachable.
 	Token *MemberToken `json:"token,omitempty"`
@@ -4076,8 +4073,7 @@ type NodeCertificate struct {
 	// An RFC 3339 time.
 	NotBefore string `json:"not_before"`
 	// An RFC 3339 time.
-	NotAfter string `json:"not_after"`
-	// Absent if the node runs an older version.
+	NotAfter string               `json:"not_after"`
 	Identity *CertificateIdentity `json:"identity,omitempty"`
 }
 
@@ -4301,7 +4297,8 @@ type ClusterRequest struct {
 
 // RequestedRestore is used in ClusterRequest.Restore.
 //
-// The options that the approver of a restore must repeat. Before cluster protocol version 6, they are not recorded.
+// The options that the approver of a restore must repeat. A request from before cluster protocol version 6 has
+// none.
 type RequestedRestore struct {
 	Force          bool     `json:"force"`
 	NewCluster     bool     `json:"new_cluster"`
@@ -4468,7 +4465,7 @@ type BackupReport struct {
 	Skipped []string `json:"skipped,omitempty"`
 	// The total number of records and restrictions that cannot be restored.
 	SkippedFound int `json:"skipped_found,omitempty"`
-	// The cluster protocol version that a restore finalizes first, if it needs a newer one.
+	// Always absent, because a restore in place does not change the cluster protocol version.
 	FinalizesVersion int `json:"finalizes_version,omitempty"`
 	// A description of which HSMs are known to be able to decrypt the backup, with any recommended operator action.
 	Tokens string `json:"tokens,omitempty"`
@@ -4764,7 +4761,7 @@ type NodeSettings struct {
 	ID        string `json:"id"`
 	Name      string `json:"name"`
 	Reachable bool   `json:"reachable"`
-	// False if the node is unreachable or runs an older version. The other fields are then empty.
+	// False if the node is unreachable or has not applied the settings yet. The other fields are then empty.
 	Reported bool `json:"reported"`
 	// The revision that the node has processed.
 	Revision uint32 `json:"revision"`
@@ -4772,7 +4769,7 @@ type NodeSettings struct {
 	Overridden []string `json:"overridden,omitempty"`
 	// The settings that still have their value from the node's initial setup.
 	FromSetup []SettingFromSetup `json:"from_setup,omitempty"`
-	// The values in effect for the keys in the node's own configuration. Older nodes omit them.
+	// The values in effect for the keys in the node's own configuration.
 	FromFile []SettingFromSetup `json:"from_file,omitempty"`
 	// The keys that take effect when the node restarts.
 	Pending []string `json:"pending,omitempty"`
@@ -5172,7 +5169,7 @@ type Settings struct {
 	// decrypt, and new or rotated transit keys use format 4. If omitted from an update, the setting is unchanged.
 	ForbidTransitFormat *bool `json:"forbid_transit_format,omitempty"`
 	// The IDs of up to 32 login providers and workload issuers that operators may configure for the tenant. If omitted
-	// from an update, the list is unchanged. Requires cluster protocol version 6.
+	// from an update, the list is unchanged.
 	AllowedProviders []string `json:"allowed_providers,omitzero"`
 	// The login providers that name the tenant, by ID, or by name if a node's own configuration has them. An update
 	// cannot change this list.

@@ -235,7 +235,7 @@ func TestErrorReference(t *testing.T) {
 	}
 }
 
-// TestNoRouteDetailIsStable pins the text that released CLIs match to detect a server that lacks a route.
+// TestNoRouteDetailIsStable pins the text that the 1.6.0 CLI matches to detect a server that lacks a route.
 func TestNoRouteDetailIsStable(t *testing.T) {
 	if got, want := Of(ErrNoRoute).Detail, "there is no such route"; got != want {
 		t.Errorf("detail = %q, want %q", got, want)
