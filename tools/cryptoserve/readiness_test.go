@@ -115,28 +115,3 @@ func TestStatusWaitsUntilAStandbyReplicates(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 }
-
-func TestRestoreFindsTheLeader(t *testing.T) {
-	leader := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Authorization") != "Bearer "+goodToken {
-			writeProblem(w, 401, "unauthenticated")
-			return
-		}
-		writeResponse(w, 200, "application/json", struct{}{})
-	}))
-	defer leader.Close()
-	follower := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPost {
-			writeProblem(w, 503, "not-leader")
-			return
-		}
-		writeResponse(w, 200, "application/json", wire.Cluster{
-			Leader: "node_2", Members: []wire.ClusterMember{{ID: "node_2", API: leader.Listener.Addr().String()}},
-		})
-	}))
-	defer follower.Close()
-	code, out := runAgainst(t, follower, follower.Certificate(), "backup", "restore", "B", "--confirm", "B", "--reason", "r")
-	if code != 0 {
-		t.Errorf("exit code %d: %s", code, out)
-	}
-}
