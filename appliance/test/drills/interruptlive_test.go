@@ -48,11 +48,11 @@ func (s *site) interruptRemoval(leads, gone *host) {
 // restarts m.
 func (s *site) killDuring(m *host, command string, there func() bool) {
 	s.t.Helper()
-	_ = s.once("cryptoserve cluster transfer " + m.name) // which it refuses if it leads
+	_ = s.tryRun("cryptoserve cluster transfer " + m.name) // which it refuses if it leads
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = s.once("timeout 20 " + command) // whatever the operator is told, they look and type it again
+		_ = s.tryRun("timeout 20 " + command) // whatever the operator is told, they look and type it again
 	}()
 	for waiting := true; waiting && !there(); {
 		select {

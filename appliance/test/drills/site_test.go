@@ -281,21 +281,8 @@ func (s *site) mustRun(c string) {
 	}
 }
 
-// tryRun runs an operator command. If a command that needs the leader fails because leadership has moved, it transfers
-// leadership back to the target and retries, because backups are stored on the node that created them.
+// tryRun runs an operator command and records its output.
 func (s *site) tryRun(c string) error {
-	s.t.Helper()
-	for end := time.Now().Add(stepTimeout); ; time.Sleep(100 * time.Millisecond) {
-		err := s.once(c)
-		moved := strings.Contains(s.output, "only the leader") || strings.Contains(s.output, "sending the request to the leader")
-		if err == nil || !moved || time.Now().After(end) {
-			return err
-		}
-		_ = s.once("cryptoserve cluster transfer " + s.target.name) // the next attempt reveals a failure
-	}
-}
-
-func (s *site) once(c string) error {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), stepTimeout)
 	defer cancel()
