@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"cryptoserve/api/server/join"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"
@@ -83,11 +82,6 @@ func (n *node) joinAndOpen(ctx context.Context, code string, out io.Writer) erro
 	if err != nil {
 		return err
 	}
-	invitation, err := join.ParseCode(code)
-	if err != nil {
-		return err
-	}
-	n.invitedSince4 = invitation.Since4
 	if n.identity, err = n.cfg.Dir().ReadIdentity(); err != nil {
 		return err
 	}

@@ -51,7 +51,6 @@ type node struct {
 	wrapPeerLog func(*slog.Logger) *slog.Logger // may be nil
 
 	setupCustodians *entity.Custodians // the key ceremony chosen for initial setup, or nil
-	invitedSince4   bool               // the cluster that this node has just joined has finalized protocol version 4
 
 	audit          *audit.Log
 	clock          *clock.Guard

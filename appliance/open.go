@@ -144,8 +144,7 @@ func (n *node) openServices(ctx context.Context) error {
 
 func (n *node) newHSMManager() *hsmops.Manager {
 	return hsmops.New(hsmops.Config{
-		HSM: n.cfg.HSM, Dir: n.cfg.Dir(), Identity: n.identity, Cluster: n.openedCluster.Load,
-		InvitedSince4: n.invitedSince4, Log: n.log,
+		HSM: n.cfg.HSM, Dir: n.cfg.Dir(), Identity: n.identity, Cluster: n.openedCluster.Load, Log: n.log,
 	})
 }
 

@@ -17,9 +17,6 @@ import (
 type Cluster struct {
 	// ID is the cluster ID. If it is empty, no HSM object is treated as owned by this cluster.
 	ID string
-	// Untagged omits the cluster ID from the CKA_ID of new objects. Releases older than cluster protocol version 4
-	// require CKA_ID to equal the label.
-	Untagged bool
 	// Inherited means that this cluster started with another cluster's keys, so objects without a cluster ID may belong
 	// to the other cluster.
 	Inherited bool
@@ -41,12 +38,7 @@ func (c *Config) cluster() Cluster {
 }
 
 // tag returns the cluster ID for new objects, or "" for none.
-func (c *Config) tag() string {
-	if cluster := c.cluster(); !cluster.Untagged {
-		return cluster.ID
-	}
-	return ""
-}
+func (c *Config) tag() string { return c.cluster().ID }
 
 // tagged appends the cluster ID to the CKA_ID of a new object.
 func (m *profiledModule) tagged(a *pkcs11.Attribute) *pkcs11.Attribute {

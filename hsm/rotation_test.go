@@ -100,12 +100,12 @@ func TestNewObjectsCarryTheClusterID(t *testing.T) {
 	t.Parallel()
 	r := newTokenWith(t, "softhsm2")
 	r.mustMake(t, 2)
-	r.as(Cluster{ID: "cluster_1", Untagged: true})
+	r.as(Cluster{})
 	r.mustMake(t, 3)
 	withSession(t, r, func(s *session) {
 		for label, want := range map[string]string{
 			LabelMaster: "@cluster_1", LabelWrapPrivate: "@cluster_1", LabelWrapSecret: "@cluster_1", LabelNode: "@cluster_1",
-			"cs-master-2": "@cluster_1", "cs-master-3": "", // as earlier releases require
+			"cs-master-2": "@cluster_1", "cs-master-3": "", // created without a cluster
 		} {
 			found, err := r.findLabel(s, label)
 			if err != nil || len(found) == 0 {

@@ -43,10 +43,6 @@ func Recover(
 		return fmt.Errorf("the backup requires cluster protocol version %d, but this binary supports only version "+
 			"%d; use cryptoserved %s or later", m.Commands, command.LatestVersion(), m.Program)
 	}
-	id := &datadir.Identity{}
-	if m.Commands >= 4 { // tag the keys with the cluster ID only from protocol version 4; older releases reject tags
-		id.ClusterID = m.Cluster
-	}
 	c, err := ceremony.FromManifest(&m)
 	if err != nil {
 		return err
@@ -80,13 +76,11 @@ func Recover(
 		}
 		return custodian.Open(c, shares)
 	})
+	id := &datadir.Identity{ClusterID: m.Cluster} // the recovered keys are tagged with it
 	device := hsmops.New(hsmops.Config{HSM: cfg.HSM, Dir: cfg.Dir(), Identity: id, Log: log})
 	defer func() { err = errors.Join(err, device.Close()) }()
 	if err := device.OpenForRecovery(ctx, c, recoveryKey); err != nil {
 		return err
-	}
-	if device.Token().CanReceiveKeys() != nil { // releases before protocol version 4 cannot use these keys anyway
-		id.ClusterID = m.Cluster
 	}
 	recoveryKey = device.AfterTrial(ctx, c, recoveryKey)
 	if err := device.RecoverKeys(ctx, c, recoveryKey); err != nil {

@@ -28,21 +28,17 @@ type Config struct {
 	// Cluster returns the replicated state, or nil until the state is open. The field itself may be nil if the state is
 	// never opened.
 	Cluster func() *cluster.Node
-	// InvitedSince4 is set if the node is joining a cluster that has been finalized at cluster protocol version 4 or
-	// later.
-	InvitedSince4 bool
-	Log           *slog.Logger
+	Log     *slog.Logger
 }
 
 // Manager owns the connection to a node's HSM. Open, OpenOrCreate or Provision establishes it. Close must be called
 // even if they fail.
 type Manager struct {
-	cfg           config.HSMConfig
-	dir           datadir.Dir
-	identity      *datadir.Identity
-	cluster       func() *cluster.Node
-	invitedSince4 bool
-	log           *slog.Logger
+	cfg      config.HSMConfig
+	dir      datadir.Dir
+	identity *datadir.Identity
+	cluster  func() *cluster.Node
+	log      *slog.Logger
 
 	// stateless is set for commands that never open the replicated state. They scan the HSM for master key generations.
 	stateless bool
@@ -58,8 +54,7 @@ func New(c Config) *Manager {
 		c.Cluster = func() *cluster.Node { return nil }
 	}
 	return &Manager{
-		cfg: c.HSM, dir: c.Dir, identity: c.Identity, cluster: c.Cluster, invitedSince4: c.InvitedSince4, log: c.Log,
-		stateless: stateless,
+		cfg: c.HSM, dir: c.Dir, identity: c.Identity, cluster: c.Cluster, log: c.Log, stateless: stateless,
 	}
 }
 
@@ -166,14 +161,10 @@ func (m *Manager) afterLogin(module string, store *softhsm.Store) func() error {
 // hsmCluster is the callback for hsm.Config.Cluster. It describes the cluster that owns the keys in the HSM.
 func (m *Manager) hsmCluster() hsm.Cluster {
 	id := m.identity
-	// Releases older than cluster protocol version 4 reject HSM objects that are tagged with a cluster ID. A joined
-	// node does not know the cluster's version until it has the cluster record, so it leaves objects untagged until
-	// then. The exception is when the invitation code showed that version 4 is finalized.
-	owner := hsm.Cluster{ID: id.ClusterID, Inherited: id.TokenAdopted, Untagged: id.Joined && !m.invitedSince4}
-	owner.AbandonedID = id.KeysOf
+	owner := hsm.Cluster{ID: id.ClusterID, Inherited: id.TokenAdopted, AbandonedID: id.KeysOf}
 	if c := m.cluster(); c != nil {
 		if record := c.View().Cluster(); record != nil {
-			owner.Untagged, owner.MigratedFrom = !record.Since4(), record.MigratedFrom
+			owner.MigratedFrom = record.MigratedFrom
 			owner.Inherited = owner.Inherited || record.InheritedKeys
 		}
 	}

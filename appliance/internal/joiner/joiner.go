@@ -133,9 +133,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	if c.Method != entity.JoinWrap { // the default label cs-node may belong to another node's key
 		j.identity.NodeLabel = hsm.LabelNode + "-" + strings.TrimPrefix(j.journal.NodeID, "node_")
 	}
-	j.device = hsmops.New(hsmops.Config{
-		HSM: c.Node.HSM, Dir: c.Node.Dir(), Identity: j.identity, InvitedSince4: code.Since4, Log: c.Log,
-	})
+	j.device = hsmops.New(hsmops.Config{HSM: c.Node.HSM, Dir: c.Node.Dir(), Identity: j.identity, Log: c.Log})
 	defer func() { err = errors.Join(err, j.device.Close()) }()
 	err = j.device.OpenOrCreate(ctx, j.journal.MakesToken, func(creating bool) error {
 		j.journal.MakesToken = creating

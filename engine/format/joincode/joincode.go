@@ -49,12 +49,8 @@ type Code struct {
 	Fingerprint [32]byte // SHA-256 of the cluster CA's DER certificate
 	ClusterID   string
 	Secret      Secret
-	// Since4 means that the cluster has finalized its upgrade to cluster protocol version 4. From that version on, HSM
-	// objects are tagged with the cluster ID, so the joining node needs this flag before it creates its first HSM
-	// object.
-	//
-	// The flag is encoded as one extra byte after the addresses. Releases that are too old to join such a cluster
-	// reject a code with that byte.
+	// Since4 is set in every new code, because a joining node of release 1.6.0 would otherwise omit the cluster ID from
+	// its first HSM objects. It is encoded as one extra byte after the addresses.
 	Since4 bool
 }
 

@@ -104,7 +104,7 @@ func (s *Service) inviteMember(
 func (s *Service) newJoinCode() (*joincode.Code, error) {
 	view := s.store.View()
 	record := s.nodes.ClusterRecord()
-	code := &joincode.Code{}
+	code := &joincode.Code{Since4: true}
 	self := view.Member(s.nodes.ID)
 	if self != nil && self.ClusterAddress() != "" {
 		code.Addresses = append(code.Addresses, self.Address)
@@ -118,7 +118,6 @@ func (s *Service) newJoinCode() (*joincode.Code, error) {
 		return nil, nodes.ErrNoClusterPort
 	}
 	code.ClusterID, code.Fingerprint = record.ID, sha256.Sum256(record.CACertificate)
-	code.Since4 = record.Since4()
 	rand.Read(code.Secret[:])
 	return code, nil
 }
