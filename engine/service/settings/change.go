@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -205,8 +204,6 @@ func (s *Service) prepareSettings(
 	p.current = view.ClusterSettings()
 	p.Revision = p.current.CurrentRevision()
 	switch {
-	case !view.Cluster().Since5():
-		return errSettingsNeedVersion5
 	case s.config.Nodes == nil:
 		return nodes.ErrClusterUnavailable
 	case expected != nil && *expected != p.Revision:
@@ -222,15 +219,7 @@ func (s *Service) prepareSettings(
 	if err := p.checkSecrets(); err != nil {
 		return err
 	}
-	for _, key := range slices.Sorted(maps.Keys(p.next)) {
-		since6 := key == entity.SecretBytesSetting || strings.HasPrefix(key, "quotas."+entity.QuotaCertificates)
-		if since6 && p.next[key] != nil && !view.Cluster().Since6() {
-			return fault.NeedsVersion(opSettings, key+" requires", 6)
-		}
-	}
-	if err := s.keepServiceNames(ctx, p); err != nil {
-		return err
-	}
+	s.keepServiceNames(ctx, p)
 	if p.keys, p.Changes = p.before.Changed(p.next), p.before.Diff(p.next); len(p.keys) == 0 {
 		return nil
 	}

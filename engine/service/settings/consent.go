@@ -55,12 +55,9 @@ func (p *settingsProposal) checkConsent(view usecase.View) error {
 			slices.Contains(tenant.Record().EffectiveSettings().AllowedProviders, a.id) {
 			continue
 		}
-		fix := "ask one of its owners to run 'cryptoserve settings allow-provider " + a.id + "'"
-		if !view.Cluster().Since6() {
-			fix = fault.FinalizeAdvice(6) + ", so that its owners can give it"
-		}
 		return fault.New(fault.Forbidden, opSettings, "permission denied: "+a.part+" admits callers to the tenant "+
-			tenant.Record().Name+", which requires that tenant's consent; "+fix)
+			tenant.Record().Name+", which requires that tenant's consent; ask one of its owners to run "+
+			"'cryptoserve settings allow-provider "+a.id+"'")
 	}
 	return nil
 }
@@ -71,7 +68,7 @@ const maxAuthors = 8
 // origins returns the origins of the proposal's settings.
 func (p *settingsProposal) origins(view usecase.View) []entity.SettingOrigin {
 	before, next := p.before.Admissions(), p.next.Admissions()
-	return nextOrigins(view, p.current, p.before, p.next, func(o entity.SettingOrigin) entity.SettingOrigin {
+	return nextOrigins(p.current, p.before, p.next, func(o entity.SettingOrigin) entity.SettingOrigin {
 		o.Users = slices.DeleteFunc(slices.Clone(o.Users), func(id string) bool { return id == p.requester.ID })
 		o.Users = append(o.Users[max(0, len(o.Users)+1-maxAuthors):], p.requester.ID)
 		for _, a := range next {
@@ -89,12 +86,9 @@ func (p *settingsProposal) origins(view usecase.View) []entity.SettingOrigin {
 
 // nextOrigins keeps the origins of the parts that remain, and passes those of the changed ones through update.
 func nextOrigins(
-	view usecase.View, current *entity.ClusterSettings, before, next clustersettings.Values,
+	current *entity.ClusterSettings, before, next clustersettings.Values,
 	update func(entity.SettingOrigin) entity.SettingOrigin,
 ) (origins []entity.SettingOrigin) {
-	if !view.Cluster().Since6() {
-		return nil
-	}
 	changed := before.ChangedParts(next)
 	for _, part := range next.NamedParts() {
 		o := current.Origin(part)

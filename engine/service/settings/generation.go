@@ -16,10 +16,6 @@ import (
 // availableGenerations returns the cluster's generations after the first that are in service and that some member
 // holds, newest first. The argument "held" lists those in this node's HSM, which a rebuilt site has not recorded yet.
 func availableGenerations(view usecase.View, held []uint32) (list []*entity.MasterKey) {
-	if !view.Cluster().Since8() {
-		return nil
-	}
-
 	members := view.Members()
 	for _, m := range slices.Backward(view.MasterKeys()) {
 		holds := func(member *entity.Member) bool { return member.Status == entity.MemberActive && m.Held(member.ID) }
@@ -69,7 +65,7 @@ func GenerationOf(record *entity.ClusterSettings) uint32 {
 func (s *Service) Reseal(ctx context.Context) error {
 	view := s.store.View()
 	target, heldByAll := s.generation(view)
-	if !heldByAll || !view.Cluster().Since8() {
+	if !heldByAll {
 		return nil
 	}
 

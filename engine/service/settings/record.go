@@ -19,8 +19,6 @@ import (
 
 const opSettings = "engine.cluster-settings"
 
-var errSettingsNeedVersion5 = fault.NeedsVersion(opSettings, "cluster settings require", 5)
-
 // errUnreadable means that the HSM works, but has no key that decrypts a record.
 var errUnreadable = errors.New("the cluster settings cannot be decrypted")
 
@@ -72,13 +70,8 @@ func ReadSettings(
 	return values, err
 }
 
-// read is ReadSettings, but also has the secrets that this node decrypted before it lost their master key. Before
-// protocol version 8, no secret counts as lost, because other nodes would use its placeholder.
+// read is ReadSettings, but also has the secrets that this node decrypted before it lost their master key.
 func (s *Service) read(ctx context.Context, record *entity.ClusterSettings) (clustersettings.Values, error) {
-	if !s.store.View().Cluster().Since8() {
-		return OpenSettings(ctx, s.keys, record)
-	}
-
 	values, err := ReadSettings(ctx, s.keys, record)
 	if len(values.LostSecrets()) > 0 && s.config.Decrypted != nil {
 		if earlier := s.config.Decrypted(record); earlier != nil {
@@ -153,9 +146,6 @@ func (s *Service) sealSettings(
 // the appliance, and the caller has validated the values.
 func (s *Service) InitializeSettings(ctx context.Context, c *usecase.Call, values clustersettings.Values) error {
 	return s.base.ChangeResource(ctx, c, rbac.CreateCluster, "settings", func() (command.Command, error) {
-		if !s.store.View().Cluster().Since5() {
-			return nil, errSettingsNeedVersion5
-		}
 		next, err := clustersettings.Values{}.Change(values, nil)
 		if err != nil {
 			return nil, err

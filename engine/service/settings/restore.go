@@ -59,7 +59,7 @@ func (s *Service) MergeSettings(
 			return out, err
 		}
 		// A provider comes back with its need for consent.
-		out.Settings.Origins = nextOrigins(s.store.View(), in.Current, current, next,
+		out.Settings.Origins = nextOrigins(in.Current, current, next,
 			func(o entity.SettingOrigin) entity.SettingOrigin { return in.Backup.Origin(o.Part) })
 	}
 	out.Settings, out.NeedConsent = restoreConsent(s.store.View(), in, out.Settings, next, backup)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"net"
 	"slices"
-
-	"cryptoserve/engine/fault"
 )
 
 const (
@@ -14,21 +12,17 @@ const (
 )
 
 // keepServiceNames adds a service name that the proposal replaces to previous_service_names, so that its clients still
-// pass the TLS handshake. Before protocol version 6, a node may reject that key, so it only warns.
-func (s *Service) keepServiceNames(ctx context.Context, p *settingsProposal) error {
-	supported := s.store.View().Cluster().Since6()
-	if !supported && p.next[keyPreviousNames] != nil {
-		return fault.BadField(keyPreviousNames, "requires cluster protocol version 6; "+fault.FinalizeAdvice(6))
-	}
+// pass the TLS handshake.
+func (s *Service) keepServiceNames(ctx context.Context, p *settingsProposal) {
 	kept, isList := p.next[keyPreviousNames].([]any)
 	if !slices.Contains(p.before.Changed(p.next), keyServiceName) || !isList && p.next[keyPreviousNames] != nil {
-		return nil // the nodes reject a value that is no list
+		return // the nodes reject a value that is no list
 	}
 	next := serviceHost(p.next[keyServiceName])
 	for _, name := range s.serviceHosts(ctx, p) {
 		switch {
 		case name == "" || name == next || slices.Contains(kept, any(name)):
-		case supported && p.request == nil: // an approval cannot change the request
+		case p.request == nil: // an approval cannot change the request
 			kept = append(slices.DeleteFunc(kept, func(other any) bool { return other == next }), name)
 			p.next[keyPreviousNames] = kept
 		default:
@@ -36,7 +30,6 @@ func (s *Service) keepServiceNames(ctx context.Context, p *settingsProposal) err
 				"keep it working, add it to names in each node's configuration file.")
 		}
 	}
-	return nil
 }
 
 // serviceHosts returns the cluster's service name, or else those that the nodes have from their initial setup.
