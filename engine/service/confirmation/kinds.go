@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/backups"
@@ -54,8 +53,6 @@ var kinds = []kind{
 	{KindApprovers, rbac.ReadCluster, rbac.ChangeDualControl, (*Service).openApproverChanges, nil},
 	{KindCertificate, rbac.ReadCluster, rbac.InstallNodeCertificate, (*Service).openCertificateChanges, nil},
 }
-
-var errRejectionNeedsVersion6 = fault.NeedsVersion(opQueue, "rejecting this request requires", 6, "let it expire")
 
 func (*Service) openApprovals(view usecase.View, reader *entity.User, now int64) (list []Request) {
 	for _, t := range view.Tenants() {
@@ -122,9 +119,6 @@ func (s *Service) openRestores(view usecase.View, reader *entity.User, now int64
 			CreatedAt: run.At, ExpiresAt: run.At + backups.RequestLifetime, by: run.AskedBy,
 			Restore: s.visibleOptions(view, reader, backups.RequestedOptions(run)),
 			drop: func(ctx context.Context, by *entity.User) error {
-				if !view.Cluster().Since6() {
-					return errRejectionNeedsVersion6
-				}
 				return s.backups.DropRestoreRequest(ctx, run, by)
 			},
 		}
@@ -198,9 +192,6 @@ func (s *Service) openRetirements(view usecase.View, _ *entity.User, now int64) 
 			Resource: generation, Details: []string{detail}, Abandon: m.Abandon, by: m.RetireBy,
 			CreatedAt: m.RetireAskedAt, ExpiresAt: m.RetireAskedAt + entity.RetireRequestLifetime,
 			drop: func(ctx context.Context, by *entity.User) error {
-				if !view.Cluster().Since6() {
-					return errRejectionNeedsVersion6
-				}
 				cmd := command.RetireMasterKey{Generation: m.Generation, By: by.ID, At: now, Rejects: m.RetireAskedAt}
 				_, err := s.store.Propose(ctx, cmd)
 				return err

@@ -31,24 +31,16 @@ func (s *Service) setCustodians(
 	ctx context.Context, c *usecase.Call, in *entity.Custodians, changedAt int64,
 ) (*entity.Custodians, error) {
 	next := *in
+	next.ChangedAt = changedAt
 	r := c.Begin(rbac.SetCustodians)
 	r.Resource = in.ID
 	err := s.base.ChangeAs(ctx, c, &r, rbac.SetCustodians, func(*entity.User) (command.Command, error) {
-		view := s.store.View()
-		if !view.Cluster().Since3() {
-			return nil, fault.NeedsVersion(opCustodians, "custodians require", 3)
-		}
 		if err := in.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, opCustodians, err.Error())
 		}
 		var before string
-		if now := view.Custodians(); now != nil {
+		if now := s.store.View().Custodians(); now != nil {
 			before = now.ID
-		}
-
-		next.ChangedAt = 0
-		if view.Cluster().Since8() {
-			next.ChangedAt = changedAt
 		}
 
 		var err error

@@ -43,10 +43,7 @@ func (s *Service) escrow() EscrowStore {
 }
 
 // canEscrowForCustodians returns an error if this node's HSM could not wrap a new master key for the custodians.
-func (s *Service) canEscrowForCustodians(ctx context.Context, view usecase.View, generation uint32) error {
-	if !view.Cluster().Since4() {
-		return fault.NeedsVersion(opMaster, "wrapping a new master key for the custodians on this HSM requires", 4)
-	}
+func (s *Service) canEscrowForCustodians(ctx context.Context, generation uint32) error {
 	err := s.escrow().TryEscrow(ctx)
 	if fault.Of(err) == fault.AlgorithmDisallowed {
 		return fault.Wrap(fault.Conflict, opMaster, "the custodians would not be able to recover a new master key: "+
@@ -74,7 +71,7 @@ func (s *Service) generateMasterKey(
 	ctx context.Context, view usecase.View, m *entity.MasterKey, progress *generationProgress,
 ) (bool, error) {
 	store, escrow, custodians := s.hsm, s.escrow(), view.Custodians()
-	if escrow == nil || !view.Cluster().Since4() && custodians == nil {
+	if escrow == nil {
 		return true, store.GenerateMasterKey(ctx, m.Generation)
 	}
 	receivers, known := s.escrowReceivers(ctx, view, m)
@@ -199,7 +196,7 @@ func (s *Service) requestEscrow(
 	ctx context.Context, view usecase.View, m *entity.MasterKey, progress *generationProgress,
 ) error {
 	escrow, self := s.escrow(), s.nodes.ID
-	if escrow == nil || !view.Cluster().Since4() || requestOf(m, self) != nil || s.withinRetryDelay(progress.escrowRejectedAt) {
+	if escrow == nil || requestOf(m, self) != nil || s.withinRetryDelay(progress.escrowRejectedAt) {
 		return nil
 	}
 	if receivers, _ := s.escrowReceivers(ctx, view, m); !slices.Contains(receivers, self) {
@@ -248,9 +245,6 @@ func (s *Service) acceptCustodianCopies(ctx context.Context, in *entity.Custodia
 	default:
 		return nil, fault.New(fault.AlgorithmDisallowed, opCustodians, "this HSM cannot wrap its existing master "+
 			"keys for new custodians; "+renew)
-	}
-	if !view.Cluster().Since4() {
-		return nil, fault.NeedsVersion(opMaster, "replacing the custodians on this HSM requires", 4)
 	}
 	if pendingRotation(view) != nil {
 		return nil, fault.New(fault.Conflict, opCustodians, "a master key rotation is in progress; cancel it with "+

@@ -255,7 +255,7 @@ func (s *Service) fetchMasterKey(
 		}
 		progress.searchedAt = s.now()
 	}
-	if m.Held(self) && view.Cluster().Since4() {
+	if m.Held(self) {
 		lose := command.LoseMasterKey{Generation: m.Generation, Node: self}
 		return superseded(s.proposeTransferStep(ctx, m, self, "lost", lose))
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/nodes"
@@ -14,14 +13,11 @@ import (
 
 // checkReseal returns the reseal of a generation, unless a later failure could then lose its keys.
 func (s *Service) checkReseal(ctx context.Context, generation uint32) (*reseal, error) {
-	view := s.store.View()
-	switch {
-	case s.hsm == nil:
+	if s.hsm == nil {
 		return nil, nodes.ErrClusterUnavailable
-	case !view.Cluster().Since8():
-		return nil, fault.NeedsVersion(opMaster, "resealing data keys requires", 8)
 	}
 
+	view := s.store.View()
 	r, err := planReseal(view, generation)
 	if err != nil {
 		return nil, err

@@ -83,11 +83,11 @@ func (s *Service) RetireMasterKey(
 			next := by.Name + " has requested it, and another operator must run the same command within 24 hours."
 			switch earlier := view.User(m.RetireRequester(at, m.Abandon)); {
 			case earlier == nil || !earlier.Active():
-			case earlier.ID != by.ID && view.Cluster().Since6(): // before version 6, it cannot be rejected
+			case earlier.ID != by.ID:
 				return nil, nodes.SecondApproverError(p, earlier, "retiring a master key", fmt.Sprintf("%s has already "+
 					"requested it (abandon: %t), and your request was not recorded. See 'cryptoserve approval list'.",
 					earlier.Name, m.Abandon))
-			case earlier.ID != by.ID || m.Abandon != in.Abandon:
+			case m.Abandon != in.Abandon:
 				next += fmt.Sprintf(" This replaces the request by %s (abandon: %t).", earlier.Name, m.Abandon)
 			default:
 				expiry := m.RetireAskedAt + entity.RetireRequestLifetime
@@ -137,9 +137,6 @@ func (s *Service) checkRetirement(c *usecase.Call, generation uint32, in Retirem
 	}
 	if in.Abandon && in.DeleteInherited {
 		return nil, fault.BadField("delete_inherited", "cannot be combined with 'abandon', which deletes nothing")
-	}
-	if in.Abandon && !view.Cluster().Since4() {
-		return nil, fault.NeedsVersion(opMaster, "abandoning a master key requires", 4)
 	}
 	needs, _ := needsOf(view.MasterNeeds(s.now().UnixMilli())[generation])
 	var names []string

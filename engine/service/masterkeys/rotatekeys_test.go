@@ -20,28 +20,18 @@ import (
 func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	for name, c := range map[string]struct {
-		created   time.Duration // the clock's error when the keys are created
-		finalized bool
-	}{
-		"finalized":             {finalized: true},
-		"created in the future": {finalized: true, created: testbed.Year},
-		"not finalized":         {},
-	} {
+	for name, clockError := range map[string]time.Duration{"created now": 0, "created in the future": testbed.Year} {
 		t.Run(name, func(t *testing.T) {
-			options := []testbed.Option{func(cfg *engine.Config) { cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{} }}
-			if !c.finalized {
-				options = append(options, testbed.Unfinalized)
-			}
-			w, ctx := testbed.NewClusterFixture(t, options...), t.Context()
+			w := testbed.NewClusterFixture(t, func(cfg *engine.Config) { cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{} })
+			ctx := t.Context()
 			w.RotatesMasterKeys()
-			w.SkipAhead(c.created)
+			w.SkipAhead(clockError)
 			hybrid := contexts.ContextSpec{Name: "hybrid", Algorithm: "X25519MLKEM768+AES-256-GCM"}
 			other := w.NewTenant("other")
 			w.NewContext(w.Tenant, hybrid)
 			w.NewContext(other, hybrid)
 			disabled, suspended := w.NewKey(algs.Ed25519, keys.Host), w.NewKey(algs.HMACSHA256, keys.Host)
-			w.SkipAhead(-c.created)
+			w.SkipAhead(-clockError)
 			version := w.Store.View().Tenant(w.Tenant).NamedKey(suspended).ActiveKey
 			w.Propose(command.SetContextStatus{Tenant: w.Tenant, Name: "hybrid", Status: entity.Disabled})
 			w.Propose(command.SetKeyDisabled{Tenant: w.Tenant, Name: disabled, Disabled: true})
@@ -69,7 +59,7 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 				}
 			}
 			expect([4]uint32{2, 2, 2, 1})
-			if v := w.Version(version); v.MasterKey() != 2 || (v.Origin != 0) != c.finalized {
+			if v := w.Version(version); v.MasterKey() != 2 || v.Origin == 0 {
 				t.Errorf("sealed under %d with origin %d", v.MasterKey(), v.Origin)
 			}
 			if _, err := w.Engine.KeyVersions.ResumeVersion(ctx, w.Owner(), version, ""); err != nil {

@@ -39,11 +39,8 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 	var stopping, lookups []string
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*entity.User) (command.Command, error) {
 		view := s.store.View()
-		switch {
-		case s.hsm == nil:
+		if s.hsm == nil {
 			return nil, nodes.ErrClusterUnavailable
-		case !view.Cluster().Since3():
-			return nil, fault.NeedsVersion(opMaster, "master key rotation requires", 3)
 		}
 		if err := s.backups.CheckNoUnseenWrites(); err != nil {
 			return nil, err
@@ -112,7 +109,7 @@ func (s *Service) planRotation(ctx context.Context, view usecase.View, selected 
 		return 0, err
 	}
 	if view.Custodians() != nil && s.escrow() != nil {
-		if err := s.canEscrowForCustodians(ctx, view, generation); err != nil {
+		if err := s.canEscrowForCustodians(ctx, generation); err != nil {
 			return 0, err
 		}
 	}
@@ -156,9 +153,6 @@ func (s *Service) chooseGeneration(ctx context.Context, view usecase.View, selec
 				"this one was restored from. To create a new key, add --generation %d. If you provisioned the "+
 				"existing key for this cluster, add --generation %[1]d", untagged, generation)
 		case creator == keys.NoObjects, creator == keys.UnknownCreator && adopts:
-			if generation != next && !view.Cluster().Since4() {
-				return 0, fault.NeedsVersion(opMaster, fmt.Sprintf("skipping generation %d requires", next), 4)
-			}
 			return generation, nil
 		case selected != 0:
 			return conflict("a cluster has already created generation %d in a node's HSM; choose another number "+
@@ -191,13 +185,9 @@ func (s *Service) peerGenerations(ctx context.Context) map[uint32]bool {
 func (s *Service) CancelRotation(ctx context.Context, c *usecase.Call) (*MasterKeys, error) {
 	r := c.Begin(rbac.CancelRotation)
 	err := s.base.ChangeAs(ctx, c, &r, rbac.CancelRotation, func(*entity.User) (command.Command, error) {
-		view := s.store.View()
-		m := pendingRotation(view)
-		switch {
-		case m == nil:
+		m := pendingRotation(s.store.View())
+		if m == nil {
 			return nil, fault.New(fault.Conflict, opMaster, "no master key rotation is in progress")
-		case !view.Cluster().Since4():
-			return nil, fault.NeedsVersion(opMaster, "canceling a rotation requires", 4)
 		}
 		if m.Generated() { // otherwise, canceling deletes nothing
 			if err := s.backups.CheckNoUnseenWrites(); err != nil { // the lost writes may have activated it

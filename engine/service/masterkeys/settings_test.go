@@ -3,7 +3,6 @@ package masterkeys_test
 import (
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -120,48 +119,6 @@ func TestSettingsWaitForEveryMember(t *testing.T) {
 
 	f.lose(2)
 	testbed.WantError(t, f.change(token("three")), fault.HSMUnavailable, "generation 2") // another member has it
-}
-
-func TestSettingsKeepTheFirstGenerationUntilVersion8(t *testing.T) {
-	testenv.Slow(t)
-	testenv.Sequential(t)
-	store := &version7Store{}
-	k := testbed.NewRecoveryFixture(t, withSettings, func(c *engine.Config) { store.Store, c.Store = c.Store, store })
-	k.AddSelf("node_1", command.LatestVersion())
-	f := newSettingsFixture(k.Fixture)
-	f.rotate()
-
-	f.Check(f.change(token("one")))
-	f.Check(k.Engine.Settings.Reseal(t.Context()))
-	f.want(1, `{"metrics.token":"one"}`)
-	if got := settings.LoginGeneration(store.View(), testbed.SharedHSM.Held()); got != 1 {
-		t.Errorf("login state uses generation %d, want 1", got)
-	}
-
-	store.finalized.Store(true)
-	f.Check(k.Engine.Settings.Reseal(t.Context()))
-	f.want(2, `{"metrics.token":"one"}`)
-}
-
-// version7Store reports cluster protocol version 7 until it is finalized.
-type version7Store struct {
-	usecase.Store
-	finalized atomic.Bool
-}
-
-func (s *version7Store) View() usecase.View {
-	if view := s.Store.View(); view.Cluster() != nil && !s.finalized.Load() {
-		return atVersion7{view}
-	}
-	return s.Store.View()
-}
-
-type atVersion7 struct{ usecase.View }
-
-func (v atVersion7) Cluster() *entity.Cluster {
-	cluster := *v.View.Cluster()
-	cluster.CommandVersion = 7
-	return &cluster
 }
 
 func TestLostSecretsOfSettingsCanBeReplaced(t *testing.T) {

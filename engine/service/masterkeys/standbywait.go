@@ -58,8 +58,6 @@ func (s *Service) WaiveStandbys(ctx context.Context, c *usecase.Call, generation
 		case len(waive.Standbys) == 0:
 			return nil, fault.New(fault.Conflict, opMaster, fmt.Sprintf("master key generation %d is not waiting for "+
 				"a standby", generation))
-		case !view.Cluster().Since5():
-			return nil, fault.NeedsVersion(opMaster, "waiving standbys requires", 5)
 		}
 		r.Resource = masterResource(generation, m.Tenant)
 		c.Affect(m.Tenant)

@@ -40,8 +40,6 @@ func (s *Service) ReplaceAuthority(ctx context.Context, c *usecase.Call, use boo
 		switch {
 		case s.config.NewAuthority == nil:
 			return nil, nodes.ErrClusterUnavailable
-		case !record.Since3():
-			return nil, fault.NeedsVersion(opAuthority, "rotating the CA requires", 3)
 		case use && record.NextAuthority == nil:
 			return nil, fault.New(fault.Conflict, opAuthority, "no new CA is pending; run 'cryptoserve cluster rotate-ca' first")
 		case use:

@@ -205,9 +205,6 @@ func (s *Service) approveCertificate(
 	case satisfied:
 		consent.Use = true
 		return commit()
-	case !p.Cluster.Since6():
-		return fault.NeedsVersion(opCertificate, "changing a certificate under dual control requires", 6,
-			"install it on the node's host")
 	}
 	call.Action = nodes.StageCertificate
 	if _, err := s.callCertificate(ctx, id, call); err != nil {

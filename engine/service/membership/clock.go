@@ -93,10 +93,6 @@ func (s *Service) postponeDeletions(ctx context.Context, c *usecase.Call, user *
 	if now.Gap() < 0 || !deletionDueBy(view, until) {
 		return nil
 	}
-	if !view.Cluster().Since4() {
-		return fault.NeedsVersion(opClock, "scheduled deletions must be postponed, which requires", 4,
-			"cancel the deletions")
-	}
 	cmd, err := s.base.GuardCommand(c.Subject, user, command.PostponeDeletions{Until: until, By: now.Gap().Milliseconds()})
 	if err != nil {
 		return err

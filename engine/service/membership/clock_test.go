@@ -153,22 +153,6 @@ func TestConfirmClock(t *testing.T) {
 	}
 }
 
-func TestClockGuardBeforeFinalization(t *testing.T) {
-	t.Parallel()
-	g := newClockFixture(t, testbed.Unfinalized)
-	expect := g.schedule(30)
-	g.jump(testbed.Year)
-	if err := g.confirm(); !errors.Is(err, fault.Conflict) {
-		t.Errorf("confirm with scheduled deletions: %v", err)
-	}
-	expect(false)
-	g.pass(31 * testbed.Day)
-	expect(true)
-	if err := g.confirm(); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestUntrustedClockPrunesNoBackups(t *testing.T) {
 	t.Parallel()
 	targets, path := testbed.NewTargets(t)
@@ -248,15 +232,6 @@ func TestLegacyDestructionWaits(t *testing.T) {
 	}
 	if g.pass(2 * testbed.Day); exists() {
 		t.Fatal("not destroyed after the waiting period")
-	}
-}
-
-func TestLegacyDestructionNeedsFinalization(t *testing.T) {
-	w := testbed.New(t, testbed.Unfinalized)
-	master, decrypt := w.ImportDeployment(t)
-	_, err := w.Engine.Imports.DestroyLegacy(t.Context(), w.Owner(), master, "test")
-	if !errors.Is(err, fault.Conflict) || decrypt() != nil {
-		t.Errorf("destroy: %v, decrypt: %v", err, decrypt())
 	}
 }
 

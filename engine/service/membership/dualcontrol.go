@@ -148,9 +148,6 @@ func approverChange(
 
 // checkApproverChange checks what the state machine does not explain. The user is nil in initial setup.
 func checkApproverChange(p entity.DualControl, by *entity.User, action string, change *entity.ApproverChange) error {
-	if p.Cluster == nil || !p.Cluster.Since6() {
-		return fault.NeedsVersion(opDualControl, "recording approvers requires", 6)
-	}
 	switch {
 	case !p.Recorded() && action != EnableDualControl:
 		return fault.New(fault.Conflict, opDualControl, "the cluster records no approvers; start with "+

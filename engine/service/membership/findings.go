@@ -15,9 +15,6 @@ func (s *Service) AcceptFinding(ctx context.Context, c *usecase.Call, code strin
 	r := c.Begin(rbac.AcceptFinding)
 	accepted := entity.AcceptedFinding{Code: code}
 	err := s.base.ChangeAs(ctx, c, &r, rbac.AcceptFinding, func(by *entity.User) (command.Command, error) {
-		if cluster := s.store.View().Cluster(); cluster == nil || !cluster.Since6() {
-			return nil, fault.NeedsVersion("engine.cluster", "accepting a finding requires", 6)
-		}
 		if code == CodeDualControlOff && by != nil && (!by.Has(entity.Owner) || by.Service) {
 			return nil, fault.New(fault.Forbidden, "engine.cluster", "permission denied: only an operator who is "+
 				"also an owner, and not a service user, can accept this finding")

@@ -101,9 +101,6 @@ func (s *Service) RequestJoin(ctx context.Context, c *usecase.Call, in *JoinRequ
 	if err := checkJoin(&j, in.Signature); err != nil {
 		return nil, s.base.Finish(c, &r, err)
 	}
-	if j.Standby && !view.Cluster().Since4() { // an older node could not decode the command
-		return nil, s.base.Finish(c, &r, fault.NeedsVersion("engine.join", "a standby requires", 4))
-	}
 	r.Resource = j.ID
 	if err := s.base.CommitRecorded(ctx, c, &r, command.RequestJoin{Join: j}); err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ import (
 )
 
 // newSuccession returns a tenant whose settings need one approval. ann is its first user, and bob has invited cyd.
-func newSuccession(t *testing.T, n *enginetest.Node) *team {
-	w := newTeamOn(t, n, "ann", "bob")
+func newSuccession(t *testing.T) *team {
+	w := newTeam(t, "ann", "bob")
 	rules := []entity.ApprovalRule{{Act: entity.ActionChangeSettings, Approvers: 1}}
 	w.Apply(command.ChangeSettings{Tenant: enginetest.TenantID, Settings: entity.Settings{Approvals: rules, Revision: 1}})
 	w.Check(w.invite("bob", "cyd"))
@@ -123,7 +123,7 @@ func TestSuccessorIsIndependentOnlyIfTwoUsersAgree(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newSuccession(t, enginetest.New(t))
+			w := newSuccession(t)
 			c.play(w)
 
 			plan, err := w.Engine.Incidents.ContainUser(t.Context(), w.as("bob"), "user_ann",
@@ -143,7 +143,7 @@ func TestSuccessorIsIndependentOnlyIfTwoUsersAgree(t *testing.T) {
 
 func TestSuccessorCannotApproveEarlierRequests(t *testing.T) {
 	t.Parallel()
-	w := newSuccession(t, enginetest.New(t))
+	w := newSuccession(t)
 	earlier := w.askToDropRules("bob")
 	w.recordSuccessor()
 	w.Clock.Advance(time.Second)
@@ -154,7 +154,7 @@ func TestSuccessorCannotApproveEarlierRequests(t *testing.T) {
 
 func TestRepeatedRecordingKeepsRequestsApprovable(t *testing.T) {
 	t.Parallel()
-	w := newSuccession(t, enginetest.New(t))
+	w := newSuccession(t)
 	w.recordSuccessor()
 	request := w.askToDropRules("bob")
 
@@ -162,23 +162,10 @@ func TestRepeatedRecordingKeepsRequestsApprovable(t *testing.T) {
 	w.wantApproval(request, "cyd", true)
 }
 
-func TestSuccessorIsDependentBeforeVersion7(t *testing.T) {
-	t.Parallel()
-	n := enginetest.New(t)
-	cluster := *n.State.View().Cluster()
-	cluster.CommandVersion = 6
-	n.State.Rollback(enginetest.Snapshot{})
-	n.Apply(command.CreateCluster{Cluster: cluster})
-
-	w := newSuccession(t, n)
-	w.recordSuccessor()
-	w.wantApproval(w.askToDropRules("bob"), "cyd", false)
-}
-
 func TestEveryLossOfAnApproverIsReported(t *testing.T) {
 	t.Parallel()
 	const tenant, ann = enginetest.TenantID, "user_ann"
-	w := newSuccession(t, enginetest.New(t))
+	w := newSuccession(t)
 
 	for _, operation := range []string{"user.disable", "user.delete", "user.password-reset"} {
 		for user, want := range map[string]bool{ann: true, "user_cyd": false} {
@@ -208,7 +195,7 @@ func TestEveryLossOfAnApproverIsReported(t *testing.T) {
 
 func TestAccessRecoveryEndsADeadlock(t *testing.T) {
 	t.Parallel()
-	w := newSuccession(t, enginetest.New(t))
+	w := newSuccession(t)
 	w.Check(w.disable("bob", "ann", true))
 
 	recovery := entity.Invitation{
