@@ -205,7 +205,6 @@ func wireReport(m *backupfile.Manifest, r *backups.StateReport, in backups.Resto
 		out.Tables = append(out.Tables, wire.BackupTable(t))
 	}
 	out.Plan = wireRestorePlan(m.ID, &r.Preview, in)
-	out.FinalizesVersion = int(r.Finalizes)
 	out.ExcludedKeys = wireExcludedKeys(r.Excluded)
 	return out
 }

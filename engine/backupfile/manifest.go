@@ -96,17 +96,15 @@ type Manifest struct {
 	//
 	// RestoredFrom lists the backups from which this cluster and its predecessors were rebuilt. TimesForced counts how
 	// often an operator forced a new cluster after quorum loss.
-	//
-	// Releases before cluster protocol version 4 reject a manifest that has any of these three fields.
 	Triggered    bool     `json:"triggered,omitempty"`
 	RestoredFrom []string `json:"restored_from,omitempty"`
 	TimesForced  uint32   `json:"times_forced,omitempty"`
 
-	// Drill marks the backup of a recovery drill. Releases before 1.4.0 reject a manifest with this field.
+	// Drill marks the backup of a recovery drill.
 	Drill bool `json:"drill,omitempty"`
 
 	// ReferenceTime is the node's reference time, if its system clock was over a day behind that. It replaces CreatedAt
-	// for retention only. Releases before cluster protocol version 7 reject a manifest with this field.
+	// for retention only.
 	ReferenceTime time.Time `json:"reference_time,omitzero"`
 
 	// Bytes and SHA256 are the size and hash of the file without its trailer. They are set once the file has been
@@ -134,15 +132,7 @@ var (
 	wordPattern    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:+-]{0,127}$`)
 	versionPattern = regexp.MustCompile(`^[ -~]{1,128}$`)
 	programPattern = regexp.MustCompile(`"program_version": "([ !#-~]{1,128})"`)
-	nonWordPattern = regexp.MustCompile(`[^A-Za-z0-9._:+-]`)
 )
-
-// PortableVersion rewrites a software version string so that releases older than cluster protocol version 4 accept it
-// in a manifest. Those releases report a backup as damaged if the string contains certain characters, such as the tilde
-// in a Debian version.
-func PortableVersion(version string) string {
-	return strings.TrimLeft(nonWordPattern.ReplaceAllString(version, "-"), "._:+-")
-}
 
 const idTime = "20060102t150405z"
 

@@ -23,10 +23,6 @@ func TestManifestAcceptsEveryBuildVersion(t *testing.T) {
 		if _, err := ReadManifest(bytes.NewReader(file)); !errors.Is(err, ErrNewer) || !strings.Contains(err.Error(), version) {
 			t.Errorf("%s: the error for a newer format does not name the version: %v", version, err)
 		}
-		// Releases before protocol version 4 validate the version with wordPattern.
-		if portable := PortableVersion(version); !wordPattern.MatchString(portable) {
-			t.Errorf("%s: earlier releases reject %q", version, portable)
-		}
 	}
 }
 

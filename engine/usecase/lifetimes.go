@@ -106,11 +106,10 @@ func (b *Base) SetGuard(guard *clock.Guard) {
 }
 
 // TrackLocalReview has the clock guard track the requests in a backup review that is not replicated.
-func (b *Base) TrackLocalReview(review func() *entity.BackupReview) {
+func (b *Base) TrackLocalReview(review *entity.BackupReview) {
 	b.Guard.Track(func() iter.Seq[clock.Lifetime] {
-		requests := review().Requests
-		lifetimes := make([]clock.Lifetime, len(requests))
-		for i, r := range requests {
+		lifetimes := make([]clock.Lifetime, len(review.Requests))
+		for i, r := range review.Requests {
 			lifetimes[i] = DismissalValidity(r).lifetime
 		}
 		return slices.Values(lifetimes)

@@ -182,10 +182,6 @@ func planRestoreBackup(f *Facts, id string) (*Plan, error) {
 		volatileEffect("undone", "Lost records come back. If forced, the restore withdraws the access granted %s, "+
 			"for all tenants. Keys and revocations are kept.", when),
 		effect("The current state is backed up first."))
-	if !f.Cluster.Cluster().Since5() {
-		p.Effects = append(p.Effects, effect("The restore first finalizes cluster protocol version 5, so nodes "+
-			"cannot be rolled back to an earlier release afterward."))
-	}
 	if !rehearsed {
 		p.Effects = append(p.Effects, effect("This backup has not been rehearsed. Run a rehearsal first; it tests "+
 			"the backup and changes nothing."))

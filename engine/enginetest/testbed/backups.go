@@ -213,9 +213,29 @@ func (k *BackupFixture) WantRejected(err error, kind fault.Kind, says string) {
 // NewEmptyNode returns a node that has no cluster record yet.
 func NewEmptyNode(t testing.TB, id string, key sensitive.Bytes, targets []backups.BackupTarget, options ...Option) *BackupFixture {
 	t.Helper()
+	return newEmptyNode(t, id, "node_9", key, targets, options)
+}
+
+// NewBareFixture is like NewBackupFixture, but its state is empty.
+func NewBareFixture(t *testing.T, targets []backups.BackupTarget, path string, options ...Option) *BackupFixture {
+	t.Helper()
+	key, err := derive.Key(t.Context(), SharedHSM, 1, derive.Storage, t.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	k := newEmptyNode(t, "cluster_1", "node_1", key, targets, options)
+	k.path = path
+	return k
+}
+
+func newEmptyNode(
+	t testing.TB, id, node string, key sensitive.Bytes, targets []backups.BackupTarget, options []Option,
+) *BackupFixture {
+	t.Helper()
 	w := &Fixture{T: t, dir: t.TempDir(), HSM: &SpyHSM{Token: SharedHSM}, Store: &SpyStore{}, Audit: &SpyAuditLog{}}
 	var err error
-	w.Audit.Log, err = audit.Open(audit.Config{Dir: filepath.Join(w.dir, "audit"), Node: "node_9", SegmentBytes: 4 << 20})
+	w.Audit.Log, err = audit.Open(audit.Config{Dir: filepath.Join(w.dir, "audit"), Node: node, SegmentBytes: 4 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +245,7 @@ func NewEmptyNode(t testing.TB, id string, key sensitive.Bytes, targets []backup
 		}
 	})
 	w.Store.Node, err = cluster.Open(t.Context(), cluster.Config{
-		Dir: filepath.Join(w.dir, "raft"), NodeID: "node_9", ClusterID: id, StorageKey: key, ElectionTimeout: 20 * time.Millisecond,
+		Dir: filepath.Join(w.dir, "raft"), NodeID: node, ClusterID: id, StorageKey: key, ElectionTimeout: 20 * time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -239,7 +259,7 @@ func NewEmptyNode(t testing.TB, id string, key sensitive.Bytes, targets []backup
 	config := engine.Config{
 		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now, MinTimeout: enginetest.Timeout,
 		Backups: backups.Config{Archive: k.Archive, Targets: targets, Version: "1.0.0"},
-		Nodes:   nodes.Config{ID: "node_9"},
+		Nodes:   nodes.Config{ID: node},
 	}
 	for _, o := range options {
 		o(&config)
@@ -442,22 +462,4 @@ func (k *BackupFixture) RejectsRestore(id string, in backups.RestoreSpec, kind f
 	if after := state(); after != before {
 		k.T.Errorf("the restore that failed with %q changed the state digest and backups from %s to %s", says, before, after)
 	}
-}
-
-// version4Store creates the cluster at protocol version 4.
-type version4Store struct{ usecase.Store }
-
-func (l version4Store) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if create, ok := c.(command.CreateCluster); ok {
-		create.Cluster.CommandVersion = 4
-		c = create
-	}
-	return l.Store.Propose(ctx, c)
-}
-
-func NewVersion4Fixture(t *testing.T) *BackupFixture {
-	t.Helper()
-	k := NewRecoveryFixture(t, func(c *engine.Config) { c.Store = version4Store{c.Store} })
-	k.AddSelf("node_1", 5)
-	return k
 }

@@ -1,6 +1,7 @@
 package backups_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,16 +42,10 @@ func (k *site) choose(backup string, keys ...string) {
 
 func TestOpenKeyChoiceIsReportedAndKept(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		version uint32
-		dismiss bool
-	}{
-		"the backup's side":  {version: 6},
-		"the cluster's side": {version: command.LatestVersion(), dismiss: true},
-	} {
+	for name, dismiss := range map[string]bool{"the backup's side": false, "the cluster's side": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newSite(t, atVersion(c.version))
+			k := newSite(t)
 			k.ScheduleEvery(60)
 			lost, choices := k.restoreWithChoices()
 
@@ -63,7 +58,7 @@ func TestOpenKeyChoiceIsReportedAndKept(t *testing.T) {
 			k.choose(lost, choices[0].Key)
 			k.wantFinding("backup-kept", adviceChoose)
 
-			if c.dismiss {
+			if dismiss {
 				k.Check(k.dismiss(lost))
 			} else {
 				k.choose(lost, choices[1].Key)
@@ -77,35 +72,19 @@ func TestOpenKeyChoiceIsReportedAndKept(t *testing.T) {
 
 func TestKeyChoiceThatFailsStaysOpen(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(5)) // it cannot exchange names
-	k.AddSelf("node_1", 6)
+	k := newSite(t)
 	lost, _ := k.restoreWithChoices()
 
+	// A key cannot be renamed while a grant names it.
+	contexts := k.Store.View().Tenant(k.Tenant).Contexts()
+	namesake := contexts[slices.IndexFunc(contexts, func(c *entity.Context) bool { return c.FormerName == "t-a" })]
+	grantee := k.NewApplication(k.Tenant, "grantee", namesake.Name)
 	k.choose(lost, entity.AllKeys)
 	k.wantFinding("backup-kept", adviceChoose)
 
-	k.Propose(command.FinalizeVersion{Version: 6})
+	k.Propose(command.DeleteApplication{Tenant: k.Tenant, Application: grantee.ID})
 	k.wantFinding("backup-kept", adviceChoose)
 	k.choose(lost, entity.AllKeys)
-	k.wantFinding("", "")
-}
-
-func TestKeyChoiceOnAnotherNodeClearsALocalFinding(t *testing.T) {
-	t.Parallel()
-	k := newSite(t, atVersion(5))
-	k.CreateTransitKey(transit.KeySpec{Name: "t-a"})
-	lost := k.lose(func() { k.Check(testbed.Second(k.Engine.Transit.RotateKey(t.Context(), k.Call(), "t-a"))) })
-	k.fork()
-	k.TransitSealed(transit.Request{Key: "t-a"})
-	k.choose(lost)
-	k.wantFinding("backup-kept", adviceChoose)
-
-	first := k.config
-	k.becomeNewNode()
-	k.choose(lost, entity.AllKeys)
-
-	k.config = first
-	k.restart()
 	k.wantFinding("", "")
 }
 
@@ -135,7 +114,7 @@ func TestAdviceDependsOnTheSiteOfABackup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newSite(t, atVersion(command.LatestVersion()))
+			k := newSite(t)
 			k.AddSelf("node_1", command.LatestVersion())
 			k.ScheduleEvery(60)
 
@@ -165,7 +144,7 @@ func TestAdviceDependsOnTheSiteOfABackup(t *testing.T) {
 
 func TestRebuiltSitesBackupIsNotAdvisedToTheOriginal(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	rebuilt := &site{BackupFixture: k.RebuildSite(k.Create("local").Backup)}
 	rebuilt.Create("local")
 	later := k.Create("local").Backup
@@ -180,7 +159,7 @@ func TestRebuiltSitesBackupIsNotAdvisedToTheOriginal(t *testing.T) {
 
 func TestRepeatedRequestKeepsItsID(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+	k := newSite(t, withDualControl)
 	alice := k.Account(k.Tenant, "alice", entity.Operator)
 	bob := k.Account(k.Tenant, "bob", entity.Operator)
 	lost := k.lose(func() {})

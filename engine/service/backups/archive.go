@@ -83,8 +83,6 @@ type StateReport struct {
 	Excluded []ExcludedKey
 	// Relation places the backup in this cluster's history.
 	Relation stamp.Relation
-	// Finalizes is the cluster protocol version that an in-place restore would finalize first, or 0.
-	Finalizes uint32
 }
 
 // TableCount is the number of records in one table.

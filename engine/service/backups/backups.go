@@ -191,14 +191,7 @@ func (s *Service) writeBackup(ctx context.Context, dest *BackupTarget, run *enti
 		ID: id, Cluster: state.Cluster, Node: s.nodes.ID, CreatedAt: s.now().UTC().Truncate(time.Millisecond), Index: state.Index,
 		Term: state.Term, StateDigest: state.Digest[:], Records: state.Records, MasterKCV: cluster.MasterKCV, Program: s.config.Version,
 		Commands: cluster.ProtocolVersion(), Triggered: run.Triggered, RestoredFrom: cluster.RestoredFrom,
-		TimesForced: cluster.TimesForced,
-	}
-	m.Drill = s.inDrill()
-	if cluster.Since7() {
-		m.ReferenceTime = referenceIfSlow(s.base.Clock())
-	}
-	if !cluster.Since4() { // the previous release must be able to restore this backup after a rollback
-		m.Program = backupfile.PortableVersion(m.Program)
+		TimesForced: cluster.TimesForced, Drill: s.inDrill(), ReferenceTime: referenceIfSlow(s.base.Clock()),
 	}
 	if m.Recovery, err = s.recoveryBlobs(); err != nil {
 		return backupfile.Manifest{}, err

@@ -7,12 +7,12 @@ import (
 	"cryptoserve/engine/record/stamp"
 )
 
-// Only a newer backup reveals that all of a cluster's disks were rolled back. From protocol version 7 on, the cluster
-// then forks, as a promoted standby does. The commands that the fork protects wait until the node has looked.
+// Only a newer backup reveals that all of a cluster's disks were rolled back. The cluster then forks, as a promoted
+// standby does. The commands that the fork protects wait until the node has looked.
 
-// mayBeRolledBack reports whether the node has yet to check the backups in a cluster that could fork.
+// mayBeRolledBack reports whether the node has yet to check the backups.
 func (s *Service) mayBeRolledBack() bool {
-	return !s.surveyor.checkedForRollback.Load() && s.store.View().Cluster().Since7()
+	return !s.surveyor.checkedForRollback.Load()
 }
 
 // awaitFirstSurvey delays a command that could conflict with lost writes. If the survey forks the history, the state
@@ -35,12 +35,14 @@ func (s *Service) awaitFirstSurvey(cmd command.Command) error {
 }
 
 // forkIfRolledBack forks the history if any of the backups, which must have unseen writes, proves a disk rollback.
-func (s *Service) forkIfRolledBack(ctx context.Context, unseen ...*examined) error {
-	view := s.store.View()
-	if len(unseen) == 0 || !view.Cluster().Since7() {
+// It first calls hold, which must record them in the review: if the cluster has reused a backup's stamps, that backup
+// looks like an ancestor after the fork, and retention would delete it.
+func (s *Service) forkIfRolledBack(ctx context.Context, unseen []*examined, hold func() error) error {
+	if len(unseen) == 0 {
 		return nil
 	}
 
+	view := s.store.View()
 	here := view.Past()
 	fork := command.ForkAfterLoss{
 		Origin:  here.Origin(),
@@ -58,6 +60,10 @@ func (s *Service) forkIfRolledBack(ctx context.Context, unseen ...*examined) err
 	}
 	if !rolledBack {
 		return nil
+	}
+
+	if err := hold(); err != nil {
+		return err
 	}
 
 	s.log.Warn("a backup has writes that this cluster lost; reserving version numbers and postponing destructions")

@@ -23,7 +23,7 @@ func (k *site) write(c *usecase.Call) uint32 {
 
 func TestInvariant16NewWritesDoNotMaskLostOnes(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(7))
+	k := newSite(t)
 	writer := k.WriteSecret("first")
 	leaver := k.UserNamed("leaver", entity.Developer).Subject.ID
 
@@ -54,7 +54,7 @@ func TestInvariant16NewWritesDoNotMaskLostOnes(t *testing.T) {
 
 func TestColdStartIsNoRecovery(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(7))
+	k := newSite(t)
 	k.ScheduleEvery(60)
 	writer := k.WriteSecret("first")
 	ancestor := k.Create("local").Backup
@@ -74,7 +74,7 @@ func TestColdStartIsNoRecovery(t *testing.T) {
 
 func TestRestoreProtectsARolledBackClusterFirst(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(7))
+	k := newSite(t)
 	writer := k.WriteSecret("first")
 	lost := k.lose(func() { k.write(writer()) })
 
@@ -86,7 +86,7 @@ func TestRestoreProtectsARolledBackClusterFirst(t *testing.T) {
 
 func TestDestructionWaitsForALostCancellation(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(7))
+	k := newSite(t)
 	k.Propose(statetest.NewTenant("ten-doomed"))
 	k.Propose(command.SetTenantStatus{Tenant: "ten-doomed", Status: entity.Disabled})
 	k.Propose(command.ScheduleTenantDeletion{Tenant: "ten-doomed", At: k.Now().UnixMilli(), Wait: entity.DefaultDestroyWait})
@@ -101,7 +101,7 @@ func TestDestructionWaitsForALostCancellation(t *testing.T) {
 
 func TestFirstWriteFindsABackupOnAnotherNode(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(7))
+	k := newSite(t)
 	writer := k.WriteSecret("first")
 	k.lose(func() { k.write(writer()) })
 
@@ -110,20 +110,6 @@ func TestFirstWriteFindsABackupOnAnotherNode(t *testing.T) {
 	k.config.Backups.Targets, _ = testbed.NewTargets(t)
 	k.restart()
 
-	if k.write(writer()) == 2 {
-		t.Error("got version 2, which a lost write has")
-	}
-}
-
-func TestFinalizingProtectsAgainstAKnownLoss(t *testing.T) {
-	t.Parallel()
-	k := newSite(t, atVersion(6))
-	writer := k.WriteSecret("first")
-	lost := k.lose(func() { k.write(writer()) })
-	k.wantFinding("backup-unseen-writes", lost)
-
-	k.AddSelf("node_1", 7)
-	k.Propose(command.FinalizeVersion{Version: 7})
 	if k.write(writer()) == 2 {
 		t.Error("got version 2, which a lost write has")
 	}

@@ -104,10 +104,7 @@ func (h runHistory) due(minutes uint32, now time.Time) bool {
 // triggerDue reports whether an unscheduled backup is due. Possible reasons are that a key in use is not in any
 // retrievable backup, the latest backup was lost, or the last attempt failed.
 func (s *Service) triggerDue(h runHistory, now time.Time) bool {
-	// Triggered backups start only once the cluster uses protocol version 4, because earlier releases cannot read their
-	// manifests or run records.
-	if s.activeSchedule() == nil || !s.store.View().Cluster().Since4() || since(h.triggered, now) < triggerInterval ||
-		since(h.pending, now) < backupTimeout {
+	if s.activeSchedule() == nil || since(h.triggered, now) < triggerInterval || since(h.pending, now) < backupTimeout {
 		return false
 	}
 	if h.failed != nil {
@@ -135,7 +132,7 @@ func (s *Service) claimDirectory(ctx context.Context, dest *BackupTarget, run *e
 	if created {
 		s.log.Info("marked directory as backup target", "target", dest.Name, "place", d.String())
 	}
-	if err == nil && cluster.Since4() {
+	if err == nil {
 		run.Mounted, err = d.Mounted(ctx)
 	}
 	return err

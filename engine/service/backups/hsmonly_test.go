@@ -8,7 +8,6 @@ import (
 	"errors"
 	"math/big"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,7 +20,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/contexts"
@@ -221,35 +219,6 @@ func TestAdoptedKeyDecrypts(t *testing.T) {
 	if _, err := decrypt("label", ""); !errors.Is(err, fault.KeyState) {
 		t.Errorf("a replaced key pair: %v", err)
 	}
-}
-
-func TestAdoptionRequiresProtocolVersion4(t *testing.T) {
-	t.Parallel()
-	n := enginetest.Open(t, enginetest.Snapshot{})
-	n.Apply(command.CreateCluster{Cluster: entity.Cluster{
-		ID: enginetest.ClusterID, MasterKCV: n.Peers.KeyCheckValues().Master, CACertificate: []byte("CA"),
-		CAKey: []byte("CA key"), CreatedAt: enginetest.Start, CommandVersion: 3,
-	}}, command.CreateTenant{Tenant: entity.Tenant{
-		ID: enginetest.TenantID, Name: users.DefaultTenant, Status: entity.Enabled, CreatedAt: enginetest.Start,
-	}})
-	n.AddMember(1)
-	n.AddUser(entity.User{ID: testbed.Adopter, Name: "olga", Roles: []entity.Role{entity.Operator, entity.Owner}})
-	n.CreateApplication(enginetest.TenantID, "signer", contexts.ContextSpec{Name: "signing"})
-	applied := n.State.Applied()
-	_, planned := n.Engine.Confirmation.PlanAction(t.Context(), enginetest.UserCall(testbed.Adopter), "key.adopt", "pki/pkcs11:object=ca")
-	_, adopted := testbed.AdoptAs(t, n, testbed.AdoptSpec("ca"))
-	for _, err := range []error{planned, adopted} {
-		if !errors.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "cluster finalise 4") {
-			t.Errorf("got %v, want a conflict that names the command", err)
-		}
-	}
-	if n.State.Applied() != applied {
-		t.Error("a command was proposed that members with protocol version 3 cannot apply")
-	}
-	_, err := n.Engine.Membership.FinalizeVersion(t.Context(), enginetest.UserCall(testbed.Adopter), 4)
-	n.Check(err)
-	_, err = testbed.AdoptAs(t, n, testbed.AdoptSpec("ca"))
-	n.Check(err)
 }
 
 // A master key rotation skips resident and adopted keys. A rotation period applies only to a resident key.

@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/service/backups"
 )
@@ -42,7 +43,7 @@ func (s slowShare) Get(ctx context.Context, name string) (io.ReadCloser, error) 
 // After a disk rollback, the first survey may take longer than any request waits.
 func TestSlowFirstSurveyFailsClosed(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
 	released := make(chan struct{})
 	k.config.MinTimeout = 0
@@ -62,8 +63,13 @@ func TestSlowFirstSurveyFailsClosed(t *testing.T) {
 // awaitUpsert retries an implicit creation, as a client does.
 func (k *site) awaitUpsert(name string) {
 	k.T.Helper()
-	err := k.upsert(name)
-	for end := time.Now().Add(enginetest.Timeout); err != nil && time.Now().Before(end); err = k.upsert(name) {
+	k.retry(func() error { return k.upsert(name) })
+}
+
+func (k *site) retry(request func() error) {
+	k.T.Helper()
+	err := request()
+	for end := time.Now().Add(enginetest.Timeout); err != nil && time.Now().Before(end); err = request() {
 		time.Sleep(10 * time.Millisecond)
 	}
 	k.Check(err)
@@ -71,7 +77,7 @@ func (k *site) awaitUpsert(name string) {
 
 func TestHungTargetBlocksNoImplicitCreation(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	k.config.MinTimeout = 0
 	hung := backups.BackupTarget{Name: "hung", Storage: slowShare{k.share, true, nil}}
 	k.config.Backups.Targets = append(k.config.Backups.Targets, hung)
@@ -82,14 +88,33 @@ func TestHungTargetBlocksNoImplicitCreation(t *testing.T) {
 // Old backups outlive their records, so most restarts find a suspect.
 func TestHungTargetDoesNotDelayTheSurveyOfAnother(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
-	k.lose(func() { k.Check(k.upsert("t-lost")) })
-	k.config.MinTimeout = 0
-	hung := backups.BackupTarget{Name: "hung", Storage: slowShare{k.share, true, nil}}
-	k.config.Backups.Targets = append(k.config.Backups.Targets, hung)
-	k.restart()
-	k.awaitUpsert("t-new")
-	k.wantHeldBack("a lost name", k.upsert("t-lost"))
+	for name, losesKey := range map[string]bool{"an ancestor": false, "a lost key": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newSite(t)
+			operator := k.OperatorCall()
+			k.RollBackAfter(func() {
+				if losesKey {
+					k.Check(k.upsert("t-lost"))
+				}
+				k.Check(testbed.Second(k.Engine.Backups.CreateBackup(t.Context(), operator, "local")))
+			})
+
+			k.config.MinTimeout = 0
+			hung := backups.BackupTarget{Name: "hung", Storage: slowShare{k.share, true, nil}}
+			k.config.Backups.Targets = append(k.config.Backups.Targets, hung)
+			k.restart()
+			if !losesKey {
+				k.awaitUpsert("t-new")
+				return
+			}
+
+			// The rollback is a recovery, after which an unread target holds back every name.
+			k.retry(func() error { return k.dismiss(backups.Unchecked) })
+			k.awaitUpsert("t-new")
+			k.wantHeldBack("a lost name", k.upsert("t-lost"))
+		})
+	}
 }
 
 // stalledShare lists its backups, but every read times out.
@@ -102,7 +127,7 @@ func (s stalledShare) Get(context.Context, string) (io.ReadCloser, error) {
 
 func TestSurveyWaitsForAStalledTargetOnce(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	k.lose(func() { k.Create("local") })
 	stalled := stalledShare{&share{Target: k.share}}
 	k.config.Backups.Targets = []backups.BackupTarget{{Name: "local", Storage: stalled}}
@@ -115,7 +140,7 @@ func TestSurveyWaitsForAStalledTargetOnce(t *testing.T) {
 
 func TestListDoesNotWaitForHungReads(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	k.Create("local")
 	k.config.MinTimeout = 0
 	k.config.Backups.Targets = []backups.BackupTarget{{Name: "local", Storage: slowShare{k.share, false, nil}}}

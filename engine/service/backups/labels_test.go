@@ -18,7 +18,7 @@ import (
 
 // newSigningSite returns a site whose application manages the signing objects of the contexts "signing" and "other".
 func newSigningSite(t *testing.T) *site {
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	spec := applications.ApplicationSpec{Name: "signer"}
 	for _, name := range []string{"signing", "other"} {
 		k.NewContext(k.Tenant, contexts.ContextSpec{Name: name})

@@ -49,8 +49,6 @@ type examined struct {
 	manifest   backupfile.Manifest // may be unauthenticated or empty
 	past       *stamp.Past         // nil if the backup is unreadable
 	difference *entity.BackupDifference
-	// settledAfter is the Service.lastRestore after which its remainder was read.
-	settledAfter string
 }
 
 // includes reports whether the other backup is certainly an ancestor of e. Unreadable backups are grouped by their

@@ -45,13 +45,3 @@ func (r remainder) hold(id string) entity.HeldBackup {
 	}
 	return h.WithNote(entity.NoteChoice)
 }
-
-// lastRestore returns the ID of the latest successful restore's run, or "".
-func (s *Service) lastRestore() (id string) {
-	for _, r := range s.store.View().BackupRuns() {
-		if r.Restore && r.Succeeded() {
-			id = r.ID
-		}
-	}
-	return id
-}

@@ -51,7 +51,7 @@ func RequestedOptions(r *entity.BackupRun) *entity.AskedRestore {
 	return r.Asked
 }
 
-// DropRestoreRequest closes a request, and those that repeat it. It requires protocol version 6.
+// DropRestoreRequest closes a request, and those that repeat it.
 func (s *Service) DropRestoreRequest(ctx context.Context, request *entity.BackupRun, by *entity.User) error {
 	run := s.newRun(&BackupTarget{Name: request.Target})
 	if digest := runDigest(request); digest != "" {
@@ -63,8 +63,7 @@ func (s *Service) DropRestoreRequest(ctx context.Context, request *entity.Backup
 	return err
 }
 
-// DismissalRequests returns the dismissals that await a second approver. Before protocol version 6, each node has its
-// own.
+// DismissalRequests returns the dismissals that await a second approver.
 func (s *Service) DismissalRequests(now int64) []entity.DismissalRequest {
 	return slices.DeleteFunc(slices.Clone(s.review().Requests), func(r entity.DismissalRequest) bool {
 		return r.At < now-RequestLifetime || !s.dismissible(r.ID)

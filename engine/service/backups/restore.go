@@ -48,9 +48,6 @@ type Restored struct {
 	Replaced int
 }
 
-// restoreVersion is the cluster protocol version that an in-place restore needs.
-const restoreVersion = 5
-
 // RestoreBackup restores a backup in place, on any node. It verifies the entire backup before changing anything. If the
 // current state has tenants, RestoreBackup first backs up that state to the same target. If the restore is interrupted,
 // repeating it completes it.
@@ -131,11 +128,12 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 		return outcome, err
 	}
 	if report.Relation == stamp.Unseen { // no survey may have found the backup yet
-		if err := s.forkIfRolledBack(ctx, &examined{manifest: m, past: state.Past()}); err != nil {
+		hold := func() error { return s.holdUnseen(ctx, id) }
+		if err := s.forkIfRolledBack(ctx, []*examined{{manifest: m, past: state.Past()}}, hold); err != nil {
 			return nil, err
 		}
 	}
-	if out.Before, err = s.prepareRestore(ctx, dest, report.Finalizes, propose); err != nil {
+	if out.Before, err = s.backUpBeforeRestore(ctx, dest); err != nil {
 		return nil, err
 	}
 	if _, err := s.base.AuthorizeUser(c, rbac.RestoreBackup); err != nil { // permissions may have changed while the backup was read
@@ -166,42 +164,16 @@ func (s *Service) restoreOptions(ctx context.Context, in RestoreSpec, rollBack b
 	}
 }
 
-// checkRestoreVersion rejects a restore that needs a protocol version which a member does not support.
-func (s *Service) checkRestoreVersion(report StateReport) error {
-	var old []string
-	for _, m := range s.store.View().Members() {
-		if m.Status == entity.MemberActive && m.CommandVersion < report.Finalizes && m.ID != s.nodes.ID {
-			old = append(old, nodes.MemberName(m, m.ID))
-		}
-	}
-	if len(old) == 0 {
-		return nil
-	}
-	return fault.New(fault.Conflict, opBackup, fmt.Sprintf("nothing was restored, because a restore needs cluster protocol "+
-		"version %d, which these nodes do not support: %s; upgrade or remove them, then retry", report.Finalizes, strings.Join(old, ", ")))
-}
-
-// prepareRestore finalizes the given protocol version, unless it is 0, and then backs up the current state. It returns
-// the ID of that backup, or "" if there are no tenants. The backup can undo the restore only if it has that version.
-func (s *Service) prepareRestore(
-	ctx context.Context, dest *BackupTarget, finalize uint32, propose func(command.Command) (command.Outcome, error),
-) (string, error) {
+// backUpBeforeRestore backs up the current state. It returns the ID of that backup, or "" if there are no tenants.
+func (s *Service) backUpBeforeRestore(ctx context.Context, dest *BackupTarget) (string, error) {
 	home, err := s.localTarget(dest)
-	if err == nil && finalize != 0 {
-		if err = s.nodes.RegisterStandalone(ctx); err == nil {
-			_, err = propose(command.FinalizeVersion{Version: finalize})
-		}
-	}
 	if err != nil || len(s.store.View().Tenants()) == 0 {
 		return "", err
 	}
+
 	before, err := s.backUp(ctx, home, s.newRun(home))
 	if err != nil {
-		done := ""
-		if finalize != 0 {
-			done = fmt.Sprintf("cluster protocol version %d was finalized, but ", finalize)
-		}
-		return "", fault.Wrap(fault.Of(err), opBackup, done+"nothing was restored because the current state could "+
+		return "", fault.Wrap(fault.Of(err), opBackup, "nothing was restored because the current state could "+
 			"not be backed up first: "+nodes.ErrorDetail(err), err)
 	}
 	return before.Backup, nil
@@ -216,7 +188,7 @@ func (s *Service) checkRestore(m backupfile.Manifest, report StateReport, in Res
 		return conflict("the backup requires the master key with check value %s, but this cluster's first master key "+
 			"has check value %s; use an HSM that holds the backup's master key",
 			nodes.FormatKCV(m.MasterKCV), nodes.FormatKCV(cluster.MasterKCV))
-	case m.Commands > max(cluster.ProtocolVersion(), restoreVersion):
+	case m.Commands > cluster.ProtocolVersion():
 		return conflict("the backup requires cluster protocol version %d, but this cluster uses version %d; %s",
 			m.Commands, cluster.ProtocolVersion(), fault.FinalizeAdvice(m.Commands))
 	case m.Cluster != cluster.ID && !in.NewCluster && report.RollsBack:
@@ -344,10 +316,8 @@ func (s *Service) requireRestoreApproval(
 		return nodes.RepeatedRequestError(p, u, "restoring a backup", earlier.At+RequestLifetime)
 	}
 
-	if view.Cluster().Since6() {
-		run.Asked = &entity.AskedRestore{
-			Force: in.Force, NewCluster: in.NewCluster, IgnoreProblems: in.IgnoreProblems, UseBackupKeys: in.chosenKeys(),
-		}
+	run.Asked = &entity.AskedRestore{
+		Force: in.Force, NewCluster: in.NewCluster, IgnoreProblems: in.IgnoreProblems, UseBackupKeys: in.chosenKeys(),
 	}
 	return s.finishRun(ctx, run, nodes.SecondApproverError(p, u, "restoring a backup", u.Name+" has requested it, and another "+
 		"operator must run the same command within 24 hours."))

@@ -13,7 +13,7 @@ import (
 
 func TestApproversCanUndoTheirForcedRestore(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+	k := newSite(t, withDualControl)
 	older := k.Create("local").Backup
 	alice := k.Account(k.Tenant, "alice", entity.Operator)
 	bob := k.Account(k.Tenant, "bob", entity.Operator)
@@ -59,7 +59,7 @@ func TestApproversCanUndoTheirForcedRestore(t *testing.T) {
 func TestServiceUsersRequestSparesOnlyRecordedIssuers(t *testing.T) {
 	t.Parallel()
 	for _, recorded := range []bool{false, true} {
-		k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+		k := newSite(t, withDualControl)
 		propose := func(c command.Command) { k.Check(testbed.Second(k.Store.Node.Propose(t.Context(), c))) }
 		older := k.Create("local").Backup
 		issuer := k.Account(k.Tenant, "issuer", entity.Operator)

@@ -12,7 +12,7 @@ import (
 
 func TestApprovalBindsKeyChoices(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+	k := newSite(t, withDualControl)
 	alice := k.Account(k.Tenant, "alice", entity.Operator)
 	bob := k.Account(k.Tenant, "bob", entity.Operator)
 	createKeys := func() {
@@ -44,7 +44,7 @@ func TestApprovalBindsKeyChoices(t *testing.T) {
 
 func TestRejectedRestoreCannotBeApproved(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+	k := newSite(t, withDualControl)
 	alice := k.Account(k.Tenant, "alice", entity.Operator)
 	bob := k.Account(k.Tenant, "bob", entity.Operator)
 	lost := k.lose(func() { k.CreateTransitKey(transit.KeySpec{Name: "t-a"}) })

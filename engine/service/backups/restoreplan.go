@@ -36,9 +36,6 @@ func (s *Service) planRestore(
 	if s.store.View().Cluster() == nil {
 		return nodes.ErrNoCluster
 	}
-	if !s.store.View().Cluster().Since5() {
-		report.Finalizes = restoreVersion
-	}
 	report.Recovers = s.recovers(m.ID, report.Relation, in)
 	in.recovers = report.Recovers
 	// Any other backup is restored without a flag only if a rollback would change nothing.
@@ -63,8 +60,8 @@ func (s *Service) planRestore(
 		}
 	}
 
-	report.Rejection = cmp.Or(s.checkRestoreVersion(*report), s.checkRestore(m, *report, in),
-		s.checkMasterKeysMatch(state), s.checkChoices(m.ID, plan.Choices, in))
+	report.Rejection = cmp.Or(s.checkRestore(m, *report, in), s.checkMasterKeysMatch(state),
+		s.checkChoices(m.ID, plan.Choices, in))
 	if report.Rejection == nil && report.RollsBack && !in.rollsBack() {
 		report.RollsBack = false
 		report.Plan, err = s.plan(ctx, state, in, false)
@@ -109,7 +106,7 @@ func (s *Service) wasRestored(id string, matches func(*entity.BackupRun) bool) b
 	})
 }
 
-// At protocol version 5, a run has no fields for these facts, so they are appended to its ID.
+// These facts are appended to the ID of a run, which is where the stored runs have them.
 const (
 	recoveryMark = "_r" // Preview.Recovers
 	optionsMark  = "_o" // followed by RestoreSpec.digest

@@ -8,14 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
-	"cryptoserve/engine/sys/atomicfile"
 )
 
 // These limits keep a review within the size of a command. A backup that exceeds one is still kept, and is reported
@@ -26,13 +23,8 @@ const (
 	maxSettled  = 2000
 )
 
-// localReview stands in for the replicated review before protocol version 6, which cannot store one.
-type localReview struct {
-	mu      sync.Mutex // serializes writes
-	current atomic.Pointer[entity.BackupReview]
-}
-
-// loadLocalReview reads Config.ReviewFile. Without that file, the next survey starts afresh.
+// loadLocalReview reads Config.ReviewFile, which applies until the replicated state has a review. The first survey moves
+// it there. The file is never changed, so a restart before that survey loses nothing.
 func (s *Service) loadLocalReview() {
 	var review entity.BackupReview
 	data, err := os.ReadFile(s.config.ReviewFile)
@@ -43,8 +35,8 @@ func (s *Service) loadLocalReview() {
 		s.log.Warn("failed to read backup findings", "error", err)
 		review = entity.BackupReview{}
 	}
-	s.local.current.Store(&review)
-	s.base.TrackLocalReview(s.local.current.Load)
+	s.localReview = &review
+	s.base.TrackLocalReview(s.localReview)
 }
 
 // review returns the current review, which must not be modified.
@@ -52,7 +44,7 @@ func (s *Service) review() *entity.BackupReview {
 	if c := s.store.View().Cluster(); c != nil && c.BackupReview != nil {
 		return c.BackupReview
 	}
-	return s.local.current.Load()
+	return s.localReview
 }
 
 func copyOf(r *entity.BackupReview) *entity.BackupReview {
@@ -61,36 +53,25 @@ func copyOf(r *entity.BackupReview) *entity.BackupReview {
 	return &next
 }
 
-// saveReview stores the next review if it differs. It fails with fault.Conflict if "before" is out of date.
+// saveReview stores the next review if it differs, or if it is only in Config.ReviewFile. It fails with fault.Conflict
+// if "before" is out of date.
 func (s *Service) saveReview(ctx context.Context, before, next *entity.BackupReview) error {
-	cluster := s.store.View().Cluster()
 	old, oldErr := command.Marshal(before)
 	data, err := command.Marshal(next)
-	justFinalized := cluster.Since6() && cluster.BackupReview == nil && before.Revision > 0
-	if err = cmp.Or(err, oldErr, ctx.Err()); err != nil || bytes.Equal(old, data) && !justFinalized {
+	if err = cmp.Or(err, oldErr, ctx.Err()); err != nil {
 		return err
 	}
-	next.Revision++
-	if !cluster.Since6() {
-		return s.saveLocalReview(before, next)
+
+	onlyInFile := s.store.View().Cluster().BackupReview == nil && before.Revision > 0
+	if bytes.Equal(old, data) && !onlyInFile {
+		return nil
 	}
+
+	next.Revision++
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	_, err = s.store.Propose(ctx, command.SetBackupReview{Review: *next})
 	return err
-}
-
-func (s *Service) saveLocalReview(before, next *entity.BackupReview) error {
-	s.local.mu.Lock()
-	defer s.local.mu.Unlock()
-	if !s.local.current.CompareAndSwap(before, next) {
-		return fault.New(fault.Conflict, opBackup, "the backup findings were changed concurrently; retry")
-	}
-	data, err := command.Marshal(next)
-	if err != nil || s.config.ReviewFile == "" {
-		return err
-	}
-	return atomicfile.Replace(s.config.ReviewFile, data)
 }
 
 // editReview applies an operator's decision, again if a survey has changed the review meanwhile.
@@ -156,6 +137,18 @@ func includedIn(list []entity.HeldBackup, id string) bool {
 func holdsUnseen(r *entity.BackupReview, id string) bool {
 	return slices.ContainsFunc(r.Held, func(h entity.HeldBackup) bool {
 		return h.Reason == entity.HoldUnseen && (h.ID == id || slices.Contains(h.Includes, id))
+	})
+}
+
+// holdUnseen records that a backup has unseen writes, in place of a finding that it is unreadable.
+func (s *Service) holdUnseen(ctx context.Context, id string) error {
+	return s.editReview(ctx, func(r *entity.BackupReview) {
+		if holdsUnseen(r, id) || r.Hold(id).Reason == entity.HoldPartial {
+			return
+		}
+
+		r.Held = slices.DeleteFunc(r.Held, func(h entity.HeldBackup) bool { return h.ID == id })
+		r.Held = append(r.Held, entity.HeldBackup{ID: id, Reason: entity.HoldUnseen, Node: s.nodes.ID})
 	})
 }
 

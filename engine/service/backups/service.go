@@ -30,7 +30,8 @@ type Config struct {
 	RemoteTargets func(ctx context.Context) []BackupTarget
 	// TargetsPending reports whether the cluster settings may name targets that the node has not opened. It may be nil.
 	TargetsPending func() bool
-	// ReviewFile stores the findings about unseen writes before protocol version 6. If empty, they stay in memory.
+	// ReviewFile is where a node stored its findings about unseen writes before protocol version 6. It is only read,
+	// and need not exist.
 	ReviewFile string
 }
 
@@ -73,9 +74,10 @@ type Service struct {
 	runs     backupState
 	checker  backupChecker
 	surveyor surveyor
-	local    localReview
 	keyCount keyCountCache
 	started  time.Time
+
+	localReview *entity.BackupReview // from Config.ReviewFile; immutable
 }
 
 // New returns a Service.

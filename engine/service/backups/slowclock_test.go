@@ -12,13 +12,11 @@ import (
 func TestSlowClockStoresTheReferenceTime(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		version uint32
-		lag     time.Duration
-		stored  bool
+		lag    time.Duration
+		stored bool
 	}{
-		"correct":         {version: 7},
-		"slow":            {version: 7, lag: 10 * testbed.Day, stored: true},
-		"slow, version 6": {version: 6, lag: 10 * testbed.Day},
+		"correct": {},
+		"slow":    {lag: 10 * testbed.Day, stored: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			reference := time.Now().Add(tc.lag).Truncate(time.Millisecond)
@@ -28,10 +26,7 @@ func TestSlowClockStoresTheReferenceTime(t *testing.T) {
 			}
 
 			targets, path := testbed.NewTargets(t)
-			k := testbed.NewBackupFixture(t, targets, path, func(c *engine.Config) {
-				c.Store = setupStore{c.Store, atVersion(tc.version)}
-				c.Clock = guard
-			})
+			k := testbed.NewBackupFixture(t, targets, path, func(c *engine.Config) { c.Clock = guard })
 			run := k.Create("local")
 			backup, err := k.Engine.Backups.ReadSiteBackup(t.Context(), run.Backup, nil)
 			k.Check(err)

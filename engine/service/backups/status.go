@@ -140,7 +140,7 @@ func (s *Service) keysNotBackedUpWarning(n, unchecked int) nodes.Problem {
 		t.Detail = "The newest backups cannot be read, and older ones were not checked. The keys in use may have no backup."
 	}
 
-	if s.activeSchedule() != nil && s.store.View().Cluster().Since4() {
+	if s.activeSchedule() != nil {
 		t.NextStep = "New keys are backed up automatically within about 15 minutes. To back them up now, run " +
 			"'cryptoserve backup create'."
 	}

@@ -21,7 +21,6 @@ import (
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/contexts"
-	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -161,33 +160,6 @@ func TestNewKeysTriggerBackups(t *testing.T) {
 	}
 	k.RunBackupTasks(26 * time.Minute) // and the next one is not postponed
 	k.WantStored(2, 2)
-}
-
-func TestNoTriggeredBackupsBeforeVersion4(t *testing.T) {
-	t.Parallel()
-	targets, path := testbed.NewTargets(t)
-	k := testbed.NewBackupFixture(t, targets, path)
-	k.ScheduleEvery(120)
-	old, err := engine.New(engine.Config{
-		HSM: k.HSM, Store: testbed.Version3Store{SpyStore: k.Store}, AuditLog: k.Audit, Now: k.Now,
-		Backups: backups.Config{Archive: k.Archive, Targets: targets, Version: "1.4.0~rc1"},
-		Nodes:   nodes.Config{ID: "node_1"},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer old.Close()
-	<-old.Backups.RunBackupSchedule(k.Now(), true)
-	k.Rotate("user-pii")
-	k.Clock.Add(int64(time.Hour))
-	<-old.Backups.RunBackupSchedule(k.Now(), true)
-	k.WantStored(1, 0)
-	if s := old.Backups.BackupStatus(); len(s.Warnings) != 1 || s.Warnings[0].Code != "keys-not-backed-up" {
-		t.Errorf("got backup status %+v, want only the warning keys-not-backed-up", s)
-	}
-	if s, err := old.Backups.ReadSiteBackup(t.Context(), "", nil); err != nil || s.Manifest.Program != "1.4.0-rc1" {
-		t.Errorf("the previous release cannot read the manifest: %+v, %v", s, err)
-	}
 }
 
 func TestFutureDatedBackup(t *testing.T) {

@@ -24,7 +24,7 @@ type surveyor struct {
 	// suspect is set from when a target that may not have been read before lists a backup of which the cluster has no
 	// record, until a survey has saved its findings. Nothing else reveals a disk rollback.
 	suspect atomic.Bool
-	// checkedForRollback is set once a survey at protocol version 7 has placed the backups, and forked if necessary.
+	// checkedForRollback is set once a survey has placed the backups, and forked if necessary.
 	checkedForRollback atomic.Bool
 	targets            sync.Map // availability by Target.String
 
@@ -142,10 +142,14 @@ func (s *Service) runSurvey(ctx context.Context) error {
 		return err
 	}
 
-	if err := s.forkIfRolledBack(ctx, found.unseen()...); err != nil {
+	hold := func() error {
+		const recovering, complete = true, false // the fork is a recovery, and the next survey completes this one
+		return s.saveReview(ctx, before, s.reviewWith(before, found, recovering, complete))
+	}
+	if err := s.forkIfRolledBack(ctx, found.unseen(), hold); err != nil {
 		return err
 	}
-	s.surveyor.checkedForRollback.Store(view.Cluster().Since7())
+	s.surveyor.checkedForRollback.Store(true)
 	if s.store.View().Recovery() != recovery {
 		return s.runSurvey(ctx) // the survey after a recovery is stricter
 	}
@@ -240,20 +244,19 @@ func (s *Service) hasSuspect(items []backupfile.Item) bool {
 	})
 }
 
-// settleRestored settles the backups that another node has restored before protocol version 6, when it cannot change
-// this node's review. If this node joined later, it has never held them, but its retention must spare them too if the
-// restore was partial.
+// settleRestored settles the restored backups that the review does not account for, because a restore before protocol
+// version 6 changed only its own node's Config.ReviewFile. A backup that this review has never held must be spared too
+// if the restore was partial.
 func (s *Service) settleRestored(ctx context.Context, review *entity.BackupReview, found *placement) {
-	lastRestore := s.lastRestore()
 	here := s.store.View().Past()
-	local := !s.store.View().Cluster().Since6()
+	fromFile := s.store.View().Cluster().BackupReview == nil
 	for _, id := range here.Restored {
 		e, reason := found.read[id], review.Hold(id).Reason
 		if e == nil || e.past == nil || found.relations[id] != stamp.Ancestor {
 			continue
 		}
 		prunable := reason == 0 && e.past.Cluster == here.Cluster && !slices.Contains(review.Settled, id)
-		mayBeDecided := local && review.Hold(id).Note() == entity.NoteChoice && e.settledAfter != lastRestore
+		mayBeDecided := fromFile && review.Hold(id).Note() == entity.NoteChoice
 		if reason != entity.HoldUnseen && !prunable && !mayBeDecided {
 			continue
 		}
@@ -261,7 +264,6 @@ func (s *Service) settleRestored(ctx context.Context, review *entity.BackupRevie
 		e.difference = nil // it may predate the restore
 		if left, err := s.readRemainder(ctx, e); err == nil {
 			settleRestore(review, e.past, left)
-			e.settledAfter = lastRestore
 		} else {
 			found.relations[id] = stamp.Unplaced
 		}

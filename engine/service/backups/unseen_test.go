@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -48,19 +47,18 @@ func (s *share) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return s.Target.Get(ctx, name)
 }
 
-// setupStore edits the record with which the cluster is created.
-type setupStore struct {
-	usecase.Store
-	edit func(*entity.Cluster)
-}
+// dualControlStore creates the cluster with dual control.
+type dualControlStore struct{ usecase.Store }
 
-func (s setupStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+func (s dualControlStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	if create, ok := c.(command.CreateCluster); ok {
-		s.edit(&create.Cluster)
+		create.Cluster.TwoPeople = true
 		c = create
 	}
 	return s.Store.Propose(ctx, c)
 }
+
+func withDualControl(c *engine.Config) { c.Store = dualControlStore{c.Store} }
 
 // site is a cluster that can lose writes.
 type site struct {
@@ -70,22 +68,25 @@ type site struct {
 	config engine.Config
 }
 
-func newSite(t *testing.T, edit func(*entity.Cluster)) *site {
-	targets, path := testbed.NewTargets(t)
-	k := &site{share: &share{Target: targets[0].Storage}, path: path}
-	targets[0].Storage = k.share
-	file := filepath.Join(t.TempDir(), "review")
-	k.BackupFixture = testbed.NewBackupFixture(t, targets[:1], path, func(c *engine.Config) {
-		c.Store, c.Backups.ReviewFile = setupStore{c.Store, edit}, file
-		c.Nodes.MasterKeys = &testbed.HSMMasterKeys{}
-		k.config = *c
-	})
+func newSite(t *testing.T, options ...testbed.Option) *site {
+	k := openSite(t, testbed.NewBackupFixture, options...)
 	k.App = k.NewTransitManager("manager", "t-")
 	return k
 }
 
-func atVersion(version uint32) func(*entity.Cluster) {
-	return func(c *entity.Cluster) { c.CommandVersion = version }
+type fixtureConstructor func(*testing.T, []backups.BackupTarget, string, ...testbed.Option) *testbed.BackupFixture
+
+func openSite(t *testing.T, newFixture fixtureConstructor, options ...testbed.Option) *site {
+	targets, path := testbed.NewTargets(t)
+	k := &site{share: &share{Target: targets[0].Storage}, path: path}
+	targets[0].Storage = k.share
+
+	k.BackupFixture = newFixture(t, targets[:1], path, append(options, func(c *engine.Config) {
+		c.Backups.ReviewFile = filepath.Join(t.TempDir(), "review")
+		c.Nodes.MasterKeys = &testbed.HSMMasterKeys{}
+		k.config = *c
+	})...)
+	return k
 }
 
 func (k *site) restart() {
@@ -158,18 +159,16 @@ func (k *site) wantHeldBack(what string, err error) {
 func TestInvariant20UnseenWritesAreReportedAndKept(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		version           uint32
 		rollback, dismiss bool
 	}{
-		"recovery":               {version: 6},
-		"dismissal":              {version: 6, dismiss: true},
-		"disk rollback":          {version: 6, rollback: true},
-		"version 5":              {version: 5},
-		"dismissal at version 4": {version: 4, rollback: true, dismiss: true},
+		"recovery":                        {},
+		"dismissal":                       {dismiss: true},
+		"disk rollback":                   {rollback: true},
+		"dismissal after a disk rollback": {rollback: true, dismiss: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newSite(t, atVersion(c.version))
+			k := newSite(t)
 			k.ScheduleEvery(60)
 			ancestor, older := k.Create("local").Backup, ""
 			newest := k.lose(func() {
@@ -179,7 +178,7 @@ func TestInvariant20UnseenWritesAreReportedAndKept(t *testing.T) {
 			if !c.rollback {
 				k.fork()
 			}
-			for range 10 { // after a rollback, these writes reuse all lost stamps
+			for range 10 { // new writes must not hide the lost ones
 				k.OperatorCall()
 			}
 			k.wantFinding("backup-unseen-writes", newest)
@@ -213,32 +212,30 @@ func TestInvariant20UnseenWritesAreReportedAndKept(t *testing.T) {
 
 func TestOnlyLostWritesAreReported(t *testing.T) {
 	t.Parallel()
-	for _, version := range []uint32{5, 6} {
-		k := newSite(t, atVersion(version))
-		operator := k.OperatorCall()
-		var run *entity.BackupRun
-		backUp := func() {
-			var err error
-			run, err = k.Engine.Backups.CreateBackup(t.Context(), operator, "local")
-			k.Check(err)
-		}
-		k.RollBackAfter(backUp) // loses only the run's record, like a crash or a backup in progress
-		k.restart()
-		k.wantFinding("", "")
-		k.RollBackAfter(func() {
-			k.Propose(command.EndSessions{Tenant: k.Tenant, User: operator.Subject.ID})
-			operator = k.Appliance("")
-			backUp()
-		})
-		k.fork()
-		k.restart()
-		k.wantFinding("backup-unseen-writes", run.Backup)
+	k := newSite(t)
+	operator := k.OperatorCall()
+	var run *entity.BackupRun
+	backUp := func() {
+		var err error
+		run, err = k.Engine.Backups.CreateBackup(t.Context(), operator, "local")
+		k.Check(err)
 	}
+	k.RollBackAfter(backUp) // loses only the run's record, like a crash or a backup in progress
+	k.restart()
+	k.wantFinding("", "")
+	k.RollBackAfter(func() {
+		k.Propose(command.EndSessions{Tenant: k.Tenant, User: operator.Subject.ID})
+		operator = k.Appliance("")
+		backUp()
+	})
+	k.fork()
+	k.restart()
+	k.wantFinding("backup-unseen-writes", run.Backup)
 }
 
 func TestUnreadableTargetBlocksOnlyAfterARecovery(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
 	k.share.down.Store(true)
 	k.wantFinding("", "")
@@ -255,7 +252,7 @@ func TestUnreadableTargetBlocksOnlyAfterARecovery(t *testing.T) {
 
 func TestUnseenWritesHoldBackNamesAndMasterKeys(t *testing.T) {
 	t.Parallel()
-	ctx, k := t.Context(), newSite(t, atVersion(6))
+	ctx, k := t.Context(), newSite(t)
 	writer, developer := k.WriteSecret("kept"), k.UserNamed("developer", entity.Developer)
 	k.SelfService("open")
 	_, client := k.DestroyedObject("sixteen byte key")
@@ -289,7 +286,7 @@ func TestUnseenWritesHoldBackNamesAndMasterKeys(t *testing.T) {
 		k.wantHeldBack(name, create(name))
 		k.Check(create(name + "-new"))
 	}
-	k.AddSelf("node_1", 6)
+	k.AddSelf("node_1", command.LatestVersion())
 	k.Propose(command.BeginMasterKey{Generation: 2, Maker: "node_1", At: 1})
 	k.Propose(command.HoldMasterKey{
 		Generation: 2, Node: "node_1", Check: k.config.Nodes.MasterKeys.MasterKeys()[1], At: 1,
@@ -309,26 +306,24 @@ func TestUnseenWritesHoldBackNamesAndMasterKeys(t *testing.T) {
 
 func TestPartlyRestoredBackupIsKept(t *testing.T) {
 	t.Parallel()
-	for _, version := range []uint32{5, 6} {
-		k := newSite(t, atVersion(version))
-		k.ScheduleEvery(60)
-		lost := k.lose(func() { k.WriteSecret("lost") })
-		k.fork()
-		const overlapping = "team"
-		k.Check(testbed.Second(k.Engine.Secrets.CreateSecretStore(t.Context(), k.Appliance(k.Tenant), overlapping)))
-		k.Check(testbed.Second(k.Restore(lost, backups.RestoreSpec{})))
-		k.wantFinding("backup-kept", lost)
-		k.becomeNewNode()
-		k.wantFinding("backup-kept", lost)
-		k.wantRetained(true, lost)
-		k.Check(k.dismiss(lost))
-		k.wantRetained(false, lost)
-	}
+	k := newSite(t)
+	k.ScheduleEvery(60)
+	lost := k.lose(func() { k.WriteSecret("lost") })
+	k.fork()
+	const overlapping = "team"
+	k.Check(testbed.Second(k.Engine.Secrets.CreateSecretStore(t.Context(), k.Appliance(k.Tenant), overlapping)))
+	k.Check(testbed.Second(k.Restore(lost, backups.RestoreSpec{})))
+	k.wantFinding("backup-kept", lost)
+	k.becomeNewNode()
+	k.wantFinding("backup-kept", lost)
+	k.wantRetained(true, lost)
+	k.Check(k.dismiss(lost))
+	k.wantRetained(false, lost)
 }
 
 func TestReusedNamesLeaveOnlyAKeyChoice(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(5))
+	k := newSite(t)
 	create := func() {
 		k.CreateTransitKey(transit.KeySpec{Name: "t-reused"})
 		k.CreateTransitKey(transit.KeySpec{Name: "t-pair", Type: "ed25519"})
@@ -347,38 +342,19 @@ func TestReusedNamesLeaveOnlyAKeyChoice(t *testing.T) {
 
 func TestFirstRequestAfterADiskRollbackCreatesNoLostName(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	k.lose(func() { k.Check(k.upsert("t-lost")) })
 	k.wantHeldBack("a lost name", k.upsert("t-lost"))
 }
 
-// unloadable reads the history of a backup, but not its records.
-type unloadable struct{ backups.Archive }
-
-func (unloadable) Read(io.Reader) (backups.LoadedState, error) {
-	return nil, errors.New("no space left for scratch files")
-}
-
-func TestBackupThatCannotBeComparedIsReported(t *testing.T) {
-	t.Parallel()
-	k := newSite(t, atVersion(6))
-	k.config.Backups.Archive = unloadable{k.Archive}
-	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
-	for range 10 { // these writes reuse all lost stamps
-		k.OperatorCall()
-	}
-	k.wantFinding("backup-kept", lost)
-	k.WantRejected(k.Engine.Backups.ConfirmNoUnseenWrites(), fault.Conflict, lost)
-}
-
 func TestUndecryptableBackupIsReported(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	store := func(n byte, firstKey []byte) string {
 		now := k.Now().UTC().Truncate(time.Second)
 		m := backupfile.Manifest{
 			ID: backupfile.NewID(now, [8]byte{n}), Cluster: "cluster_1", Node: "node_2", CreatedAt: now,
-			Index: uint64(n), Term: 1, StateDigest: make([]byte, 32), MasterKCV: firstKey, Program: "1", Commands: 6,
+			Index: uint64(n), Term: 1, StateDigest: make([]byte, 32), MasterKCV: firstKey, Program: "1", Commands: command.LatestVersion(),
 		}
 		var file bytes.Buffer
 		key := sensitive.New(slices.Repeat([]byte{1}, 32))
@@ -404,42 +380,9 @@ func TestUndecryptableBackupIsReported(t *testing.T) {
 	k.wantFinding("", "")
 }
 
-func TestHistoryContinuesAcrossASiteRestore(t *testing.T) {
-	t.Parallel()
-	k := newSite(t, atVersion(4))
-	k.AddSelf("node_1", 6)
-	var ids []string
-	for _, version := range []uint32{5, 6} {
-		ids = append(ids, k.Create("local").Backup)
-		k.Propose(command.FinalizeVersion{Version: version})
-	}
-	newest := k.Create("local").Backup
-	for _, id := range ids {
-		(&site{BackupFixture: k.RebuildSite(id)}).wantFinding("backup-unseen-writes", newest)
-	}
-	(&site{BackupFixture: k.RebuildSite("")}).wantFinding("", "")
-}
-
-func TestRetentionPrunesBackupsWhoseRunsWereEvicted(t *testing.T) {
-	t.Parallel()
-	k := newSite(t, atVersion(4))
-	k.AddSelf("node_1", 6)
-	ids := []string{k.Create("local").Backup}
-	k.Propose(command.FinalizeVersion{Version: 5})
-	ids = append(ids, k.Create("local").Backup)
-	k.Propose(command.FinalizeVersion{Version: 6})
-	last := k.Store.View().BackupRuns()[1].ID
-	for i := range entity.MaxBackupRuns {
-		k.Propose(command.RecordBackup{Run: entity.BackupRun{ID: last + strconv.Itoa(i), At: 1, Rehearse: true}})
-	}
-	k.ScheduleEvery(60)
-	k.wantFinding("", "")
-	k.wantRetained(false, ids...)
-}
-
 func TestDismissalNeedsASecondApprover(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, func(c *entity.Cluster) { c.TwoPeople = true })
+	k := newSite(t, withDualControl)
 	operator := func(name string) *entity.User { return k.Account(k.Tenant, name, entity.Operator) }
 	first, second := operator("first"), operator("second")
 	lost := k.lose(func() {})

@@ -14,8 +14,8 @@ import (
 // The lost writes may have generated the key, and one generation number cannot name two keys.
 func TestRotationThatLostWritesMayHaveFinishedWaits(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
-	k.AddSelf("node_1", 6)
+	k := newSite(t)
+	k.AddSelf("node_1", command.LatestVersion())
 	k.Propose(command.BeginMasterKey{Generation: 77, Maker: "node_1", At: 1})
 	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
 	k.fork()
@@ -31,7 +31,7 @@ func TestRotationThatLostWritesMayHaveFinishedWaits(t *testing.T) {
 // Nothing but a backup reveals a disk rollback, and a share may be mounted after the node has started.
 func TestUnreadTargetIsNoConfirmation(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
 	k.share.down.Store(true)
 	k.Check(k.Engine.Backups.CheckNoUnseenWrites())
@@ -44,7 +44,7 @@ func TestUnreadTargetIsNoConfirmation(t *testing.T) {
 
 func TestClientIsNotAdvisedToCreateALostKey(t *testing.T) {
 	t.Parallel()
-	k := newSite(t, atVersion(6))
+	k := newSite(t)
 	k.lose(func() { k.Check(k.upsert("t-lost")) })
 	k.fork()
 	for name, lost := range map[string]bool{"t-lost": true, "t-new": false} {
