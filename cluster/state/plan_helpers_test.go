@@ -16,15 +16,15 @@ func backupOf(db *memdb.MemDB) *Backup {
 	return &Backup{Cluster: v.Cluster().ID, Index: 50, Digest: v.Digest(), view: v}
 }
 
-// finalized returns a copy of a state at protocol version 5.
+// finalized returns a copy of a state at the latest protocol version.
 func finalized(v *View) *memdb.MemDB {
 	db := v.db.Snapshot()
-	if historyOf(v.txn) == nil {
-		edit(db, func(txn *memdb.Txn) {
-			setProtocolVersion(txn, 5)
+	edit(db, func(txn *memdb.Txn) {
+		setProtocolVersion(txn, command.LatestVersion())
+		if historyOf(txn) == nil {
 			startFirstHistory(txn)
-		})
-	}
+		}
+	})
 	return db
 }
 
@@ -81,7 +81,7 @@ func encodedContents(v *View, table string) (encoded []byte) {
 }
 
 func mustPlan(b *Backup, current *View) entity.RestorePlan {
-	plan, err := b.Plan(current, entity.RestoreOptions{At: 5000, RollBack: true})
+	plan, err := b.Plan(NewView(finalized(current), current.applied), entity.RestoreOptions{At: 5000, RollBack: true})
 	if err != nil {
 		panic(err)
 	}

@@ -280,10 +280,6 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 
 // rememberMessageKeys keeps a restore from forgetting the message keys that either site has issued.
 func (p *planner) rememberMessageKeys(next, current, backup *entity.Context) {
-	if !p.result.Cluster().Since8() {
-		return
-	}
-
 	next.EarlierKeysExpire = max(current.EarlierKeysExpire, backup.EarlierKeysExpire)
 	next.RememberMessageKeys(current, p.At)
 }

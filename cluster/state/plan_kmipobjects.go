@@ -58,7 +58,7 @@ func (p *planner) restoreObject(backup *entity.Secret) {
 // twinOf returns the current object with the ID of a lost one, or nil. An import may have put it in another store, and
 // users address an object by its ID alone.
 func (p *planner) twinOf(backup *entity.Secret) *entity.Secret {
-	if twin := kmipObjectOf(p.txn, backup.SecretRef); twin != nil || !since6(p.txn) {
+	if twin := kmipObjectOf(p.txn, backup.SecretRef); twin != nil {
 		return twin
 	}
 	return (&View{txn: p.txn}).Tenant(backup.Tenant).KMIPObject(backup.Path)

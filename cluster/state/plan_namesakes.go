@@ -171,13 +171,9 @@ func (p *planner) assignName(t *table, holder, lost, next any, vacant bool) {
 		return
 	}
 
-	switch {
-	case p.exchange(write{t, holder, holder}, write{t, lost, next}):
+	if p.exchange(write{t, holder, holder}, write{t, lost, next}) {
 		p.note(&p.plan.Changed, t, holder, "is set aside, and the backup's key takes its name")
-	case !p.result.Cluster().Since6():
-		p.note(&p.plan.Skipped, t, lost,
-			apart+"to exchange them, finalize cluster protocol version 6 and repeat the restore")
-	default:
+	} else {
 		p.note(&p.plan.Skipped, t, lost, apart+"they cannot be exchanged while a grant names this key, or while the "+
 			"other is disabled and has further keys, or is part of a transit key")
 	}

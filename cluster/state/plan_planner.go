@@ -273,7 +273,7 @@ func (p *planner) step(writes ...write) bool {
 			return false
 		}
 		p.storeFirstImport(w)
-	} else if !stepFits(p.txn, size) || !applyStep(p.txn, writes) {
+	} else if size > maxStepBytes+ExtraStepBytes || !applyStep(p.txn, writes) {
 		return false
 	}
 

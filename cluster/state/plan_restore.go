@@ -3,7 +3,6 @@ package state
 import (
 	"errors"
 
-	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -22,10 +21,10 @@ import (
 
 const (
 	// restoreBatchBytes is the size at which a RestoreRecords command is proposed, and maxStepBytes the size of the
-	// largest step before protocol version 6. Their sum is below the size limit of a command.
+	// largest step without ExtraStepBytes. Their sum is below the size limit of a command.
 	restoreBatchBytes = 96 << 10
 	maxStepBytes      = 152 << 10
-	// ExtraStepBytes is added to both limits from protocol version 6 on. A step holds a changed secret version twice.
+	// ExtraStepBytes is added to both limits. A step holds a changed secret version twice.
 	ExtraStepBytes = 2 * entity.MaxSecretBytes
 	// restorePasses is how often a restore plans again if concurrent writes have changed its records.
 	restorePasses = 8
@@ -44,9 +43,6 @@ var (
 // Plan returns what restoring the backup would do to a state. It changes neither.
 func (b *Backup) Plan(current *View, o entity.RestoreOptions) (entity.RestorePlan, error) {
 	txn := current.fork()
-	if historyOf(txn) == nil {
-		startFirstHistory(txn)
-	}
 	resumes := historyOf(txn).Restore != 0 && historyOf(txn).Restoring == b.Digest
 
 	beginRestore(txn, b.begin())
@@ -55,7 +51,7 @@ func (b *Backup) Plan(current *View, o entity.RestoreOptions) (entity.RestorePla
 	return plan, err
 }
 
-// Restore applies the plan to a cluster at protocol version 5. "current" returns the cluster's state, which must
+// Restore applies the plan to a cluster. "current" returns the cluster's state, which must
 // include every command that "propose" has committed. After an error, the state is consistent and a new call
 // completes the restore.
 func (b *Backup) Restore(
@@ -101,13 +97,6 @@ func (b *Backup) history() *history {
 		return h
 	}
 	return historyBefore5(b.view.Cluster(), b.Index)
-}
-
-func stepFits(txn *memdb.Txn, size int) bool {
-	if size <= maxStepBytes {
-		return true
-	}
-	return size <= maxStepBytes+ExtraStepBytes && since6(txn)
 }
 
 // restoreBatch collects steps into commands.

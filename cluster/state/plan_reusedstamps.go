@@ -58,13 +58,8 @@ func (p *planner) noteReusedStamps(here, there *history) {
 // mayMaskBackup reports whether the backup belongs to the history that the cluster used before protocol version 7,
 // although the cluster has no record of creating it.
 func (p *planner) mayMaskBackup(here, there *history) bool {
-	before7 := here.Now
-	if since7(p.txn) {
-		before7 = here.Upgrade
-	}
-
 	created := func(r *entity.BackupRun) bool { return createdBackup(r) && r.Digest == p.source.Digest }
-	sameHistory := !there.Now.IsZero() && there.Now.History == before7.History
+	sameHistory := !there.Now.IsZero() && there.Now.History == here.Upgrade.History
 	return sameHistory && !slices.ContainsFunc(p.cluster.BackupRuns(), created)
 }
 

@@ -66,9 +66,7 @@ func (p *planner) returnPath(r *entity.Secret) {
 		slices.ContainsFunc(secretVersionsNumbered(p.txn, lost.SecretRef, nil), writtenThere)
 
 	returned := *lost
-	if since6(p.txn) {
-		returned.ReturnedAt = p.At
-	}
+	returned.ReturnedAt = p.At
 	exchanged := !inUse && p.exchange(write{t, holder, holder}, write{t, lost, &returned})
 	if !exchanged {
 		p.note(&p.plan.Skipped, t, lost,

@@ -41,19 +41,19 @@ func restoreLostSecret(p *planner, r *entity.Secret) {
 	switch {
 	case p.isGone(tableSecretStores, r.Tenant, r.Store):
 		destroyedObject := r.KMIP != nil && r.KMIP.Destroyed()
-		if destroyedObject && since6(p.txn) {
+		if destroyedObject {
 			p.mark(r.Tenant, objectMark(r.SecretRef))
 		}
 
 		removedImport := r.Imported && r.Removed
-		if removedImport && since6(p.txn) {
+		if removedImport {
 			p.mark(r.Tenant, importMark(r.Store, firstRef(r).Path))
 		}
 	case r.KMIP != nil:
 		p.restoreObject(r)
 	case secretOf(p.txn, r.SecretRef) == nil:
 		next := *r
-		next.RestoredAside = r.FirstPath != "" && since6(p.txn)
+		next.RestoredAside = r.FirstPath != ""
 		p.addAs("", p.adding(tableSecrets, &next), p.addingNewest(r, r)...)
 	default: // its versions get another path, and so do its erasures
 		w := p.besideSecret(r)

@@ -80,7 +80,7 @@ func (p *planner) mergeSettings(current, backup *entity.ClusterSettings) {
 // whether there are any.
 func (p *planner) restoreSettingsSecrets(lost entity.LostSettings) bool {
 	sameForm := bytes.Equal(lost.Current.Secrets, lost.Backup.Secrets)
-	if sameForm || p.MergeSettings == nil || !since8(p.txn) {
+	if sameForm || p.MergeSettings == nil {
 		return false
 	}
 

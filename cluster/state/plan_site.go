@@ -63,7 +63,7 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 func (b *Backup) copyAuditMemberships(txn *memdb.Txn, at int64) {
 	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
 	isAnotherCluster := cluster != nil && cluster.ID != b.Cluster
-	if isAnotherCluster && cluster.Since4() && len(activeMembers(txn)) == 0 && len(activeMembers(b.view.txn)) > 0 {
+	if isAnotherCluster && len(activeMembers(txn)) == 0 && len(activeMembers(b.view.txn)) > 0 {
 		copyAuditMemberships(txn, b.view.txn, at, func(*entity.Member) bool { return true })
 	}
 }

@@ -157,6 +157,16 @@ func TestDeletedUsers(t *testing.T) {
 	}
 }
 
+// siteThatKeepsIntruder rebuilds a site and changes the user there, so that a lost deletion only disables it.
+func siteThatKeepsIntruder(t *testing.T, b *Backup) *memdb.MemDB {
+	t.Helper()
+	site := rebuiltFrom(t, b, "cls_new")
+	for _, status := range []entity.Status{entity.Disabled, entity.Enabled} {
+		mustApply(t, site, command.SetUserStatus{Tenant: "ten-a", User: intruder, Status: status})
+	}
+	return site
+}
+
 func TestRestoreOfDeletedUserRevivesNoRevokedPassword(t *testing.T) {
 	deletion := command.DeleteUser{Tenant: "ten-a", User: intruder}
 	for name, c := range map[string]struct {
@@ -175,7 +185,7 @@ func TestRestoreOfDeletedUserRevivesNoRevokedPassword(t *testing.T) {
 				ID: "phone", Name: "phone", RelyingParty: "example.org", Credential: []byte{1}, PublicKey: []byte{1},
 			}})
 		older := takeBackup(t, db)
-		site := rebuiltFrom(t, older, "cls_new")
+		site := siteThatKeepsIntruder(t, older)
 		mustApply(t, db, c.later...)
 		newer := takeBackup(t, db)
 		for range 2 {

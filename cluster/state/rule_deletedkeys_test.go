@@ -12,7 +12,7 @@ func TestRestoreOfForgottenUserRevivesNoPassword(t *testing.T) {
 	db := stampedWorld(t)
 	mustApply(t, db, command.SetPassword{Tenant: "ten-a", User: intruder, Password: "old"})
 	older := takeBackup(t, db)
-	site := rebuiltFrom(t, older, "cls_new")
+	site := siteThatKeepsIntruder(t, older)
 	mustApply(t, db, command.DeleteUser{Tenant: "ten-a", User: intruder})
 	edit(db, func(txn *memdb.Txn) { drop(txn, tableDeletedUsers, deletedUserOf(txn, "ten-a", intruder)) })
 	for _, restored := range []*memdb.MemDB{restoredDB(t, takeBackup(t, db), site), restoredDB(t, older, db)} {
@@ -37,6 +37,10 @@ func TestRestoreOfDeletedApplicationRevivesNoReplacedKey(t *testing.T) {
 		mustApply(t, db, intruderCertificate(app, 40))
 		older := takeBackup(t, db)
 		site := rebuiltFrom(t, older, "cls_new")
+		for _, status := range []entity.Status{entity.Disabled, entity.Enabled} { // a lost deletion then only disables it
+			mustApply(t, site, command.SetApplicationStatus{Tenant: "ten-a", Application: app, Status: status})
+		}
+
 		mustApply(t, db, c.later...)
 		newer := takeBackup(t, db)
 		for range 2 {

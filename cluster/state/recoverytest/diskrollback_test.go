@@ -191,16 +191,14 @@ func (c *scenario) toRepeat(s *site, b *backup) string {
 
 func (c *scenario) rollbackBeforeVersion7() {
 	for _, newWrites := range []int{1, 4, 8} { // four writes are lost
-		for _, upgraded := range []string{"neither", "cluster", "backup", "cluster and backup"} {
+		for _, upgraded := range []string{"cluster", "cluster and backup"} {
 			original := c.start(6)
 			disks, user := c.disableAfterACopy(original)
 			s := c.rollBackDisks(disks)
 			for range newWrites {
 				c.mustSubmit(s, statetest.NewUser(c.tenant, c.id("user")))
 			}
-			if strings.Contains(upgraded, "cluster") {
-				c.finalize(s)
-			}
+			c.finalize(s)
 			if strings.Contains(upgraded, "backup") {
 				c.finalize(original)
 			}

@@ -110,10 +110,9 @@ func (c *scenario) chosenName() {
 	options := c.restoreOptions(false)
 	options.UseBackupKeys = []string{c.onlyChoice(b, newer)}
 	plan, err := newer.Plan(b.view(), options)
-	if c.must(err); strings.Contains(options.UseBackupKeys[0], "pear") || (skipped(plan, "version 6") == 1) != (c.version < 6) {
-		c.failf("the plan reveals the name, or is silent about the protocol version: %+v", plan)
+	if c.must(err); strings.Contains(options.UseBackupKeys[0], "pear") || skipped(plan, "exchange") != 0 {
+		c.failf("the plan reveals the name, or skips the exchange: %+v", plan)
 	}
-	c.finalize(b)
 	c.restore(b, c.snapshot(a), false, false, options.UseBackupKeys...)
 	c.requireAlone(b, "pear", lost)
 	c.requireAlone(b, current.NamesakeName(), current)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -84,8 +83,10 @@ func (w *world) restoreAny(s *site) {
 func (w *world) finalize(s *site) { w.finalizeAtLeast(s, newestVersion) }
 
 // finalizeFor gives a site the protocol version that a restore of the backup needs.
-func (w *world) finalizeFor(s *site, b *backup) {
-	w.finalizeAtLeast(s, max(5, b.View().Cluster().ProtocolVersion()))
+func (w *world) finalizeFor(s *site, b *backup) { w.finalizeAtLeast(s, b.restoreVersion()) }
+
+func (b *backup) restoreVersion() uint32 {
+	return max(command.MinimumVersion, b.View().Cluster().ProtocolVersion())
 }
 
 func (w *world) finalizeAtLeast(s *site, version uint32) {
@@ -106,11 +107,8 @@ func (w *world) restore(s *site, b *backup, rollBack, disturbed bool, choices ..
 	}
 	r.options.UseBackupKeys = choices
 	r.options.ApprovedBy = approversOfRestore(s)
-	if b.View().Cluster().Since6() { // a restore finalizes only version 5
-		w.finalizeFor(s, b)
-	}
-	r.rehearse()
 	w.finalizeFor(s, b)
+	r.rehearse()
 	w.logf(s, "RESTORE of %s, roll back: %t, choices: %q", b.name, rollBack, choices)
 	if disturbed {
 		r.runDisturbed()
@@ -191,7 +189,6 @@ func (r *restoration) run() {
 func (r *restoration) runDisturbed() {
 	s := r.site
 	before, left, writes := factsOf(s.view()), r.IntN(24), 2
-	beganAt7 := s.since7()
 	propose := func(c command.Command) (command.Outcome, error) {
 		if left--; left < 0 {
 			return command.Outcome{}, errInterrupted
@@ -226,11 +223,7 @@ func (r *restoration) runDisturbed() {
 		return total, nil
 	})
 
-	// Finalizing protocol version 7 renews the history, which stops a running restore. It must remain unfinished.
-	_, unfinished := s.view().UnfinishedRestore()
-	upgraded := !beganAt7 && s.since7()
-	stoppedByUpgrade := upgraded && unfinished && errors.Is(err, fault.Conflict)
-	stopped := errors.Is(err, errInterrupted) || stoppedByUpgrade
+	stopped := errors.Is(err, errInterrupted)
 	if !stopped && entity.ConflictingGeneration(s.view().MasterKeys(), r.backup.MasterKeys()) == 0 {
 		r.must(err)
 	}

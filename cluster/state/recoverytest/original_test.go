@@ -31,7 +31,7 @@ func (w *world) recoverUntouched(s *site) {
 		return
 	}
 	w.recoveries++
-	w.finalizeAlone(fork, newer.View().Cluster().ProtocolVersion())
+	w.finalizeAlone(fork, newer.restoreVersion())
 	r := &restoration{world: w, site: fork, backup: newer, options: w.restoreOptions(w.coin())}
 	w.logf(s, "RECOVERY of a fork of %s, roll back: %t", from.name, r.options.RollBack)
 	r.rehearse()
