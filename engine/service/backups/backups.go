@@ -289,9 +289,7 @@ func (s *Service) recoveryBlobs() ([]backupfile.Blob, error) {
 		return nil, nil
 	}
 
-	portable := *c
-	portable.ChangedAt = 0 // the custodians' offline host may run an earlier release
-	data, err := command.Marshal(&portable)
+	data, err := command.Marshal(c)
 	return []backupfile.Blob{{Name: RecoveryBlob, Data: data}}, err
 }
 
