@@ -219,7 +219,7 @@ func TestAFailedProbeIsReportedAndStopsNothing(t *testing.T) {
 	const sink = changeClusterSettings + `{"set":{"audit.sinks":[{"name":"siem"}]}`
 	results := []string{
 		`"setting":"audit.sinks[siem]","result":"failed","detail":"contacted"`,
-		`"not-checked","detail":"the node runs an older version`, `"not-checked","detail":"the node did not respond"`,
+		`"not-checked","detail":"the node did not complete the check"`, `"not-checked","detail":"the node did not respond"`,
 	}
 	f.expectSettings(alice, sink+`,"dry_run":true}`, http.StatusOK, 0, results...)
 	f.expectSettings(alice, sink+`}`, http.StatusOK, 1, results...)

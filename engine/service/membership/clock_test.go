@@ -139,7 +139,7 @@ func TestConfirmClock(t *testing.T) {
 	if err := g.confirm(); !errors.Is(err, fault.Conflict) || g.guard.Read().Trusted() {
 		t.Errorf("against another node's clock: %v", err)
 	}
-	g.peers = []nodes.NodeInfo{{ID: "node_2"}} // an older version
+	g.peers = []nodes.NodeInfo{{ID: "node_2"}} // it reports no time
 	if err := g.confirm(); err != nil || !g.guard.Read().Trusted() {
 		t.Fatalf("got error %v, want a trusted clock after confirmation", err)
 	}

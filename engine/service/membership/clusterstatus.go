@@ -23,7 +23,7 @@ type MemberInfo struct {
 	Certificates []nodes.Certificate
 	// Installed is the version installed on the node's host, or empty if unknown.
 	Installed string
-	// Process is nil if the node is unreachable or runs an older version.
+	// Process is nil if the node is unreachable.
 	Process *nodes.Process
 	// HSM is the status of the node's HSM, or nil if the node is unreachable. HSMLatency covers the HSM calls of the
 	// last hour.

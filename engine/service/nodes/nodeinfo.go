@@ -25,18 +25,17 @@ type NodeInfo struct {
 	MasterKeyProblem string
 	// Installed is the version installed on the node's host.
 	Installed string
-	// Process is nil if the node runs an older version.
+	// Process describes the node's running process.
 	Process *Process
 	// HSM is the status of the node's HSM, or nil if the node does not report it.
 	HSM *HSMState
 	// Activity holds the node's per-minute request statistics for the last hour, oldest first.
 	Activity []MinuteActivity
-	// Clock is the node's current time as reported by its clock guard, which detects jumps of the system clock. It is
-	// nil if the node runs an older version.
+	// Clock is the node's current time as reported by its clock guard, which detects jumps of the system clock.
 	Clock *clock.Reading
 	// Generations lists the master key generations in the node's HSM, including any that the cluster has not recorded.
 	Generations []uint32
-	// Settings describes the settings in effect. It is nil if the node runs an older version.
+	// Settings describes the settings in effect. It is nil until the node has applied them.
 	Settings *clustersettings.Report
 	// Backlog is the pending background work. Only the leader has any.
 	Backlog []Backlog
@@ -75,7 +74,7 @@ type HSMState struct {
 type Certificate struct {
 	Use                 string // cluster-ca, former-cluster-ca, api-ca, cluster, api or kmip
 	NotBefore, NotAfter time.Time
-	Issuer              string // empty if the node runs an older version
+	Issuer              string
 	Names               []string
 }
 

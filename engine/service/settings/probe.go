@@ -43,7 +43,7 @@ func (s *Service) probeOn(
 	}
 	probes, err := s.config.Nodes.ProbeSettings(ctx, n.ID, proposed, parts)
 	if err != nil {
-		return notChecked("the node runs an older version, or did not respond", parts...)
+		return notChecked("the node did not complete the check", parts...)
 	}
 	for _, part := range parts {
 		if !slices.ContainsFunc(probes, func(p clustersettings.Probe) bool { return p.Part == part }) {

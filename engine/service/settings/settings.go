@@ -39,7 +39,7 @@ type SettingAuthors struct {
 type NodeSettings struct {
 	ID, Name  string
 	Reachable bool
-	// Report is nil if the node is unreachable or runs an older version.
+	// Report is nil if the node is unreachable or has not applied the settings yet.
 	Report *clustersettings.Report
 }
 
