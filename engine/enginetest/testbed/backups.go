@@ -402,19 +402,6 @@ func (k *BackupFixture) WantStored(regular, triggered int) {
 	}
 }
 
-// Version3Store shows the cluster as not yet finalized at version 4.
-type Version3Store struct{ *SpyStore }
-
-func (l Version3Store) View() usecase.View { return version3View{l.SpyStore.View()} }
-
-type version3View struct{ usecase.View }
-
-func (v version3View) Cluster() *entity.Cluster {
-	c := *v.View.Cluster()
-	c.CommandVersion = 3
-	return &c
-}
-
 // FailHSM makes a PKCS#11 function return code until the returned function is called.
 func (c *residentCluster) FailHSM(function string, code uint) (repair func()) {
 	file := filepath.Join(c.faults, function)

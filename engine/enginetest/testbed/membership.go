@@ -267,19 +267,6 @@ func Outcome(kind fault.Kind) string {
 
 const Year = 365 * Day
 
-// unfinalizedStore creates the cluster at protocol version 3.
-type unfinalizedStore struct{ usecase.Store }
-
-func (l unfinalizedStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if create, ok := c.(command.CreateCluster); ok {
-		create.Cluster.CommandVersion = 3
-		c = create
-	}
-	return l.Store.Propose(ctx, c)
-}
-
-func Unfinalized(c *engine.Config) { c.Store = unfinalizedStore{c.Store} }
-
 // ImportDeployment imports the upstream test deployment and returns its number and a check that decrypts with it.
 func (w *Fixture) ImportDeployment(t *testing.T) (master uint32, decrypt func() error) {
 	t.Helper()
