@@ -8519,8 +8519,7 @@ paths:
       operationId: shutdownCluster
       summary: Stops all nodes so that any quorum can restart
       description: >-
-        Every reachable node finishes its requests, records the shutdown and exits. The request is rejected with 409,
-        and no node stops, if a running node has a version without this operation.
+        Every reachable node finishes its requests, records the shutdown and exits.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -8600,7 +8599,7 @@ paths:
       description: >-
         Applies to the responding node or another node. The node transfers leadership, finishes in-flight requests and
         restarts. Returns 503 if the cluster cannot tolerate losing a node. Returns 409 if the node's configuration is
-        invalid, another version is installed on its host, or it runs a version without this operation.
+        invalid or another version is installed on its host.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]

@@ -2885,8 +2885,7 @@ func (c *Client) Seal(ctx context.Context, req wire.SealRequest) ([]wire.SealedN
 
 // ShutdownCluster stops all nodes so that any quorum can restart.
 //
-// Every reachable node finishes its requests, records the shutdown and exits. The request is rejected with 409, and
-// no node stops, if a running node has a version without this operation.
+// Every reachable node finishes its requests, records the shutdown and exits.
 //
 // It calls POST /api/v1/cluster/shutdown. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ShutdownCluster(ctx context.Context) ([]wire.StoppedNode, error) {
@@ -2919,7 +2918,7 @@ func (c *Client) UpgradeNode(ctx context.Context, req wire.UpgradeNodeRequest) (
 //
 // Applies to the responding node or another node. The node transfers leadership, finishes in-flight requests and
 // restarts. Returns 503 if the cluster cannot tolerate losing a node. Returns 409 if the node's configuration is
-// invalid, another version is installed on its host, or it runs a version without this operation.
+// invalid or another version is installed on its host.
 //
 // It calls POST /api/v1/cluster/restart. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) RestartNode(ctx context.Context, req wire.RestartNodeRequest) (wire.RestartedNode, error) {

@@ -158,11 +158,11 @@ var specialTriggers = map[string]map[int]trigger{
 
 	"adoptClusterSettings": {404: unknownNode},
 
-	"certificateProcedure":   {409: onOlderNode},
-	"requestNodeCertificate": {409: onOlderNode},
-	"checkNodeCertificate":   {409: onOlderNode},
-	"installNodeCertificate": {409: onOlderNode},
-	"undoNodeCertificate":    {409: onOlderNode},
+	"certificateProcedure":   {409: onRejectingNode},
+	"requestNodeCertificate": {409: onRejectingNode},
+	"checkNodeCertificate":   {409: onRejectingNode},
+	"installNodeCertificate": {409: onRejectingNode},
+	"undoNodeCertificate":    {409: onRejectingNode},
 
 	"containNode":        {404: unknownNode},
 	"seal":               {404: unknownNode},
@@ -170,10 +170,6 @@ var specialTriggers = map[string]map[int]trigger{
 	"switchOver":         {404: unknownNode, 409: replaceInBody("node_2", "node_3")},
 	"restartNode":        {404: unknownNode, 409: replaceInBody("true", "false")},
 	"upgradeNode":        {404: unknownNode, 409: replaceInBody("true", "false")},
-	"shutdownCluster": {409: func(s *statusTest, _ *http.Request) {
-		s.Peers.Outdated.Store(true)
-		s.undo = func() { s.Peers.Outdated.Store(false) }
-	}},
 	"confirmClock": {409: func(s *statusTest, _ *http.Request) {
 		s.Peers.Skewed.Store(true)
 		s.undo = func() { s.Peers.Skewed.Store(false) }
@@ -187,10 +183,11 @@ var specialTriggers = map[string]map[int]trigger{
 
 // unreachable lists the documented statuses that the engine does not return for an operation.
 var unreachable = map[string][]int{
-	"rewrapBatch":    {409}, // key state errors are reported per item
-	"openMessageKey": {409}, // it fails like any decryption
-	"seal":           {409},
-	"confirmClock":   {404},
+	"rewrapBatch":     {409}, // key state errors are reported per item
+	"openMessageKey":  {409}, // it fails like any decryption
+	"seal":            {409},
+	"shutdownCluster": {409},
+	"confirmClock":    {404},
 
 	"storeCertificate": {404}, // a signing grant names an existing context
 	"createSigningKey": {404},
@@ -201,7 +198,7 @@ var (
 	unknownNode    = replaceInBody("node_2", "node_9")
 )
 
-func onOlderNode(_ *statusTest, r *http.Request) {
+func onRejectingNode(_ *statusTest, r *http.Request) {
 	r.URL.Path = strings.Replace(r.URL.Path, "node_2", "node_3", 1)
 }
 

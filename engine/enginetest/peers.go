@@ -27,8 +27,8 @@ import (
 // Peers simulates the other nodes and the surrounding appliance. Every member is healthy, except node_3, which is
 // unreachable.
 type Peers struct {
-	// Outdated makes the nodes report an old cluster protocol version. Skewed sets the clock of node_2 one hour ahead.
-	Outdated, Skewed atomic.Bool
+	// Skewed sets the clock of node_2 one hour ahead.
+	Skewed atomic.Bool
 
 	state     *State
 	clock     *Clock
@@ -82,10 +82,10 @@ func (p *Peers) configure(c *engine.Config) {
 	}
 }
 
-// certificate accepts every chain, except on node_3, which runs an older version.
+// certificate accepts every chain, except on node_3, which rejects every call.
 func (p *Peers) certificate(_ context.Context, id string, call nodes.CertificateCall) (nodes.CertificateState, error) {
 	if id == unreachableNode {
-		return nodes.CertificateState{}, fault.New(fault.Conflict, "enginetest.Certificate", "older version")
+		return nodes.CertificateState{}, fault.New(fault.Conflict, "enginetest.Certificate", "rejected")
 	}
 	checked := &nodes.CertificateChain{Digest: call.Digest}
 	if call.Chain != "" {
@@ -116,10 +116,6 @@ func (p *Peers) broadcast(operation string) func(context.Context, []string, stri
 
 // Nodes implements nodes.Raft.
 func (p *Peers) Nodes(context.Context) []entity.NodeStatus {
-	version := command.LatestVersion()
-	if p.Outdated.Load() {
-		version = 1
-	}
 	var list []entity.NodeStatus
 	for _, m := range p.state.View().Members() {
 		switch {
@@ -130,7 +126,7 @@ func (p *Peers) Nodes(context.Context) []entity.NodeStatus {
 			list = append(list, entity.NodeStatus{
 				ID: m.ID, Reachable: true, Healthy: true, Voter: !m.Standby, Standby: m.Standby, Leader: m.ID == NodeID,
 				Applied: 7, LastIndex: 8, Term: 9,
-				Lease: 1500, Skew: -3, LogWrite: 400, Program: "1.0.1", CommandVersion: version,
+				Lease: 1500, Skew: -3, LogWrite: 400, Program: "1.0.1", CommandVersion: command.LatestVersion(),
 			})
 		}
 	}
