@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -24,11 +25,12 @@ import (
 	"cryptoserve/appliance/internal/host"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/clustersettings"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/tools/dev/compat"
 )
 
-// TestCompatReleasedNodesOpen starts a node on the data directory of each released version and checks its responses to
-// the stored requests.
+// TestCompatReleasedNodesOpen starts a node on the data directory of each released version, which must reach the minimum
+// version unattended. It then restarts the node and checks its responses to the stored requests, which end with a restore.
 func TestCompatReleasedNodesOpen(t *testing.T) {
 	for _, v := range compat.Versions() {
 		for _, archive := range compat.Nodes(v) {
@@ -44,12 +46,18 @@ func openReleased(t *testing.T, version, archive string) {
 		t.Fatal(err)
 	}
 	verifyAudit(t, dir)
+
+	serveAt(t, dir, m.MadeAt).stop()
+	checkAutomaticFinalization(t, version, dir)
+
 	stop := serveAt(t, dir, m.MadeAt)
 	client, err := compat.Client(dir, host.Now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.CloseIdleConnections()
+	checkProtocolVersion(t, m, client, stop.url)
+
 	var differences []string
 	counts := map[string]int{}
 	if m.Passkey != nil {
@@ -59,9 +67,6 @@ func openReleased(t *testing.T, version, archive string) {
 	for i := range m.Requests {
 		q := &m.Requests[i]
 		counts[q.Kind]++
-		if version == "v4" && strings.HasSuffix(q.Path, "/restore") {
-			finalizeWithoutStandby(t, m, client, stop.url, q)
-		}
 		if err := checkStored(t, m, client, stop.url, q); err != nil {
 			for difference := range strings.SplitSeq(err.Error(), "; .") { // so that a declared one hides no other
 				differences = append(differences, "stored "+q.Kind+" "+q.Name+": "+strings.TrimPrefix(difference, "."))
@@ -74,8 +79,11 @@ func openReleased(t *testing.T, version, archive string) {
 	for _, d := range differences {
 		t.Errorf("undeclared difference from the release: %s", d)
 	}
+
 	stop.stop()
 	verifyAudit(t, dir)
+	checkAutomaticFinalization(t, version, dir) // neither the restart nor the restore has added one
+
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		compat.Report(t, archive+" of "+version, kind, counts[kind])
 	}
@@ -96,17 +104,29 @@ func checkStored(t *testing.T, m *compat.Manifest, client *http.Client, url stri
 	}
 }
 
-// finalizeWithoutStandby requires that a restore stops for the archived standby, which has not been upgraded. It then
-// finalizes the upgrade explicitly, which does not wait for a standby.
-func finalizeWithoutStandby(t *testing.T, m *compat.Manifest, client *http.Client, url string, restore *compat.Request) {
+// checkAutomaticFinalization requires one audited finalization, or none if the release is at the minimum version.
+func checkAutomaticFinalization(t *testing.T, version, dir string) {
 	t.Helper()
-	status, answer, err := m.Send(t.Context(), client, url, restore)
-	if err != nil || status != http.StatusConflict || !strings.Contains(string(answer), "do not support: standby") {
-		t.Fatalf("restore with an outdated standby: status %d, %v: %s", status, err, answer)
+	var want []compat.Finalization
+	if minimum := fmt.Sprint(command.MinimumVersion); version != "v"+minimum {
+		want = []compat.Finalization{{Version: minimum, Result: "started"}, {Version: minimum, Result: "success"}}
 	}
-	finalize := &compat.Request{As: restore.As, Method: http.MethodPost, Path: "/api/v1/cluster/finalise", Body: []byte(`{"version": 5}`)}
-	if status, answer, err := m.Send(t.Context(), client, url, finalize); err != nil || status != http.StatusOK {
-		t.Fatalf("finalize: status %d, %v: %s", status, err, answer)
+
+	got, err := compat.AutomaticFinalizations(dir)
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("audited finalizations: got %v, %v, want %v", got, err, want)
+	}
+}
+
+// checkProtocolVersion requires the minimum version and no later one, so that a rollback remains possible.
+func checkProtocolVersion(t *testing.T, m *compat.Manifest, client *http.Client, url string) {
+	t.Helper()
+	q := &compat.Request{
+		As: "owner", Method: http.MethodGet, Path: "/api/v1/cluster",
+		Status: http.StatusOK, Answer: fmt.Appendf(nil, `{"command_version": %d}`, command.MinimumVersion),
+	}
+	if err := m.Check(t.Context(), client, url, q); err != nil {
+		t.Errorf("cluster status: %v", err)
 	}
 }
 

@@ -115,7 +115,7 @@ func eachStoredRecord(t *testing.T, version, archive string, visit func(table st
 	if err := n.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	n.awaitQuorum(t.Context())
+	n.awaitRaft(t.Context()) // finalizing the minimum version would add records
 	for table, record := range n.cluster.View().Records() {
 		visit(table, record)
 	}

@@ -23,36 +23,32 @@ var finalizedMessages = regexp.MustCompile(`install the (version|program) that t
 	`unknown field|the log was changed`)
 
 // TestCompatRollingUpgrade upgrades three nodes of the previous release one at a time under load, rolls one back, finalizes
-// the upgrade, and checks that the released daemon then refuses to start. The load includes a Vault client and a KMIP client.
+// the upgrade, and checks that the released daemon then refuses to start. The load includes a Vault client, a KMIP client,
+// and decryptions that are never retried.
 func TestCompatRollingUpgrade(t *testing.T) {
+	t.Parallel()
 	const before = compat.PreviousProtocol
 	newest := command.LatestVersion()
-	c := prepareCluster(t, 3)
-	c.adapters = true
 	released, err := compat.Daemon(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(t, err)
+
+	c := prepareInstalledCluster(t, mountSmallDisk)
+	c.adapters = true
 	for _, n := range c.nodes {
 		n.Process.SetPath(released)
 	}
-	c.bootstrap(t)
-	c.join(t, 1)
-	c.join(t, 2)
-	if err := c.awaitHealthy(t.Context(), 3); err != nil {
-		t.Fatal(err)
-	}
-	r := &rollingChange{T: t, realCluster: c, right: "upgraded"}
-	if r.key, err = c.NewKey(t.Context(), c.nodes[0]); err != nil {
-		t.Fatal(err)
-	}
-	if a := c.Create(t.Context(), c.nodes[0], r.right); a.Outcome != OK {
-		t.Fatalf("create the context: got %+v, want OK", a)
-	}
-	r.requireServing()
-	r.awaitProtocolVersions(before, before, before)
+	c.start(t)
 
-	load := newAdapterClients(r).load
+	r := newUpgrade(t, c, released)
+	adapters := newAdapterClients(r.rollingChange)
+	load := func(what string) (end func()) {
+		endDecryptions, endWrites := r.decryptWithoutRetries(what, r.decryptions()), adapters.load(what)
+		return func() {
+			endWrites()
+			endDecryptions()
+		}
+	}
+
 	end := load("rolling upgrade from " + compat.Previous)
 	defer func() { end() }()
 	r.restartWith(c.nodes[0], c.binary)
@@ -110,23 +106,6 @@ func TestCompatRollingUpgrade(t *testing.T) {
 	if err := awaitConvergence(t.Context(), c); err != nil {
 		t.Error(err)
 	}
-}
-
-// restartWith restarts a node with another binary and requires the cluster to serve reads and writes.
-func (r *rollingChange) restartWith(n *Node, program string) {
-	r.Helper()
-	ctx := r.Context()
-	if err := n.Process.Stop(ctx); err != nil {
-		r.Fatal(err)
-	}
-	n.Process.SetPath(program)
-	if err := n.Process.Start(ctx); err != nil {
-		r.Fatal(err)
-	}
-	if err := r.awaitHealthy(ctx, len(r.nodes)); err != nil {
-		r.Fatal(err)
-	}
-	r.requireServing()
 }
 
 // awaitProtocolVersions waits until each node has reported its cluster protocol version.

@@ -26,6 +26,10 @@
 //   - commit: the release's commit, from which tests build its daemon, CLI, SDKs and PKCS#11 module.
 //   - cryptoserve.txt and cryptoserved.txt: commands, flags and exit codes.
 //
+// v4 also has cluster.tar.gz, the three stopped voters of a cluster with unequal logs. The tests in
+// appliance/test/clustertest upgrade it offline, and through the previous release. cmd/release-data recorded it with the
+// programs of 1.2.0 (commit a78d2a43).
+//
 // Each request in the manifest reads a stored object, uses a key or presents a credential, through the REST API, the
 // Vault-compatible API or KMIP. Values that differ between two runs of the release itself, such as times and random
 // values, are not compared. A test that needs the recorded tokens or certificates sets the clocks of the node and the

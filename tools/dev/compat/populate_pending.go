@@ -7,10 +7,14 @@ import "net/http"
 func (m *populator) deletions() {
 	m.do("owner", http.MethodPost, storesPath, object{"name": "deleted"})
 	m.do("owner", http.MethodDelete, storesPath+"/deleted", nil)
+	m.destroyKeyVersion("destroyed-hsm", "hsm")
+}
 
-	const path = keysPath + "/destroyed-hsm"
+// destroyKeyVersion creates and rotates a named key, and destroys its first version.
+func (m *populator) destroyKeyVersion(name, protection string) {
+	path := keysPath + "/" + name
 	m.do("owner", http.MethodPost, keysPath,
-		object{"name": "destroyed-hsm", "context": "general", "algorithm": "ECDSA-P256", "protection": "hsm"})
+		object{"name": name, "context": "general", "algorithm": "ECDSA-P256", "protection": protection})
 	m.do("owner", http.MethodPost, path+"/rotate", nil)
 	for _, v := range objectsAt(m.do("owner", http.MethodGet, path+"/versions", nil), "versions") {
 		if version := "/api/v1/key-versions/" + stringAt(v, "key_id"); v["version"] == 1.0 {

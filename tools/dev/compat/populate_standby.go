@@ -45,13 +45,7 @@ func (m *populator) withStandby(step func()) {
 	if m.check(err); err != nil {
 		return
 	}
-	m.await("the join request", func() bool {
-		joins := objectsAt(m.do("owner", http.MethodGet, joinsPath, nil), "joins")
-		for _, j := range joins {
-			m.do("owner", http.MethodPost, joinsPath+"/"+stringAt(j, "id")+"/approve", pick(j, "fingerprint"))
-		}
-		return len(joins) > 0
-	})
+	m.approveJoin()
 	if m.err != nil {
 		_ = join.Stop(syscall.SIGKILL) // Wait reports the result
 	}
@@ -71,6 +65,21 @@ func (m *populator) withStandby(step func()) {
 	step()
 	m.check(standby.stop())
 	m.recordOnly("standby", "owner", "/api/v1/cluster", object{"members": []object{{"name": "standby", "status": "active", "standby": true}}})
+}
+
+// approveJoin waits for a join request, and approves it.
+func (m *populator) approveJoin() {
+	m.await("the join request", func() bool {
+		joins := objectsAt(m.do("owner", http.MethodGet, joinsPath, nil), "joins")
+		waiting := slices.IndexFunc(joins, func(j object) bool { return j["state"] == "waiting" })
+		if waiting < 0 {
+			return false
+		}
+
+		j := joins[waiting]
+		m.do("owner", http.MethodPost, joinsPath+"/"+stringAt(j, "id")+"/approve", pick(j, "fingerprint"))
+		return true
+	})
 }
 
 // prepareStandby creates the standby's SoftHSM2 token and returns the path of its configuration file.

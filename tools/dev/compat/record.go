@@ -26,15 +26,22 @@ type Recorder struct {
 	Log     func(format string, args ...any)
 }
 
-// Record creates one of the Nodes and returns the archive that Unpack reads. To find the expected responses, it replays the
-// recorded requests twice against the released daemon and omits the values that differ between the two runs.
-func (r Recorder) Record(ctx context.Context, node string) ([]byte, error) {
-	populate, ok := map[string]func(*populator, *providers){
-		MainNode: (*populator).populate, RecoveredNode: (*populator).populateRecovered,
-	}[node]
-	if !ok {
-		return nil, fmt.Errorf("unknown archive; use %s or %s", MainNode, RecoveredNode)
+// Record returns the content of an archive: one of the Nodes, or ClusterArchive.
+func (r Recorder) Record(ctx context.Context, archive string) ([]byte, error) {
+	switch archive {
+	case MainNode:
+		return r.recordNode(ctx, (*populator).populate)
+	case RecoveredNode:
+		return r.recordNode(ctx, (*populator).populateRecovered)
+	case ClusterArchive:
+		return r.recordCluster(ctx)
 	}
+	return nil, fmt.Errorf("unknown archive; use %s, %s or %s", MainNode, RecoveredNode, ClusterArchive)
+}
+
+// recordNode creates a node and returns the archive that Unpack reads. To find the expected responses, it replays the
+// recorded requests twice against the released daemon and omits the values that differ between the two runs.
+func (r Recorder) recordNode(ctx context.Context, populate func(*populator, *providers)) ([]byte, error) {
 	dir := filepath.Join(r.Work, "made")
 	at, err := freeAddresses(recordingHost)
 	if err != nil {
