@@ -118,7 +118,7 @@ func (n *Node) compareAt(mark *markedView) (conclusive bool) {
 		id string
 		digestResponse
 	}
-	// An older version computes its digest only when it is asked.
+	// A peer may still be computing its digest.
 	ctx, cancel := context.WithTimeout(n.ctx, digestTimeout+2*mark.took)
 	var calls sync.WaitGroup
 	defer calls.Wait()

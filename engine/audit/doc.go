@@ -20,11 +20,10 @@
 //	"out":N,"items":[ITEM,ITEM,..],"result":"success|denied|failed|started","code":..,"cause":..,
 //	"policies":..,"commit_index":N,"changes":[CHANGE,CHANGE,..],"latency_us":N,"hash":HASH}
 //
-// user_agent identifies the client. It is omitted until cluster protocol version 3 is finalized, because earlier
-// releases cannot open a log that contains it.
+// user_agent identifies the client. Records from before cluster protocol version 3 lack it.
 //
-// credential follows kind and holds the ID of the credential of the caller, at most 64 bytes. It requires cluster
-// protocol version 4.
+// credential follows kind and holds the ID of the credential of the caller, at most 64 bytes. Records from before
+// version 4 lack it, as well as changes and commit_index.
 //
 // workload follows source if an application authenticated with a workload token, and holds the token's sub claim.
 //
@@ -34,13 +33,12 @@
 // A record with the result started is written before a change. A second record with the same request ID reports the
 // outcome.
 //
-// changes lists the old and new values of a write, once cluster protocol version 4 is finalized. A CHANGE has all of
-// these members, even if they are empty:
+// changes lists the old and new values of a write. A CHANGE has all of these members, even if they are empty:
 //
 //	{"object":..,"id":..,"name":..,"field":..,"old":..,"new":..}
 //
 // A value that exceeds 32 KiB is replaced with its length and hash, never truncated. commit_index is the Raft log
-// index of the write. It also requires version 4, and is present even if the write changed nothing. Both are in a
+// index of the write. It is present even if the write changed nothing. Both are in a
 // values line, which directly precedes the record and has the action ACTION/values.
 //
 // TIME is RFC 3339 in UTC with up to nine fractional digits. in and out are byte counts of at most 2^63-1; streams can

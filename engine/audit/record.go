@@ -36,14 +36,13 @@ type Record struct {
 	Cause     string        // fixed reason code such as "tag" or "commitment"; never shown to the caller
 	Policies  string        // comma-separated names of violated policies; truncated to 128 bytes
 	Latency   time.Duration // written in microseconds
-	// Credential is the ID of the client key that authenticated an application, truncated to 64 bytes. It must be empty
-	// before cluster protocol version 4, because older releases cannot open an audit log with this field.
+	// Credential is the ID of the client key that authenticated an application, truncated to 64 bytes.
 	Credential string
-	// Changes holds the old and new values of what the operation changed; see SplitChanges for the size limit. Like
-	// Credential, it requires cluster protocol version 4. A record cannot have both Items and Changes.
+	// Changes holds the old and new values of what the operation changed; see SplitChanges for the size limit.
+	// A record cannot have both Items and Changes.
 	Changes []Change
 	// CommitIndex is the Raft log index of the operation's last write. It orders the changes of all nodes, and shows that
-	// the values were recorded even if there are none. It requires cluster protocol version 4.
+	// the values were recorded even if there are none.
 	CommitIndex uint64
 	// Reserve lets the record use the space that remains when the disk is full. It is not stored.
 	Reserve Reserve

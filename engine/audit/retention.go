@@ -27,7 +27,7 @@ const (
 	// Listing therefore takes the same share of CPU time at any length of the log.
 	relistDelay = 100 * time.Millisecond
 	// protectedSegments is the number of newest segments that are never compressed or removed. Open reads the last two
-	// segments at startup, and earlier releases cannot read compressed segments.
+	// segments at startup.
 	protectedSegments = 2
 	// If the disk has room for fewer than nearlyFullSegments more segments, the retention worker runs without
 	// throttling. If less than 1/lowSpaceFraction of the disk is free, it compresses segments regardless of their age.

@@ -142,7 +142,7 @@ func hasFailedItem(line, wanted []byte) bool {
 }
 
 // failedItemsPosting is listed among the actions of every index whose segment has a batch. It marks the blocks that
-// have batches with failed items. Older releases ignore it, and their indexes lack it.
+// have batches with failed items. The indexes of older releases lack it.
 const failedItemsPosting = "(failed items)"
 
 // addFailedItems marks the blocks that may have a batch with failed items.

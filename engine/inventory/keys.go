@@ -99,7 +99,7 @@ func (t Tenant) Keys(after string) usecase.List[Key] {
 			}
 			return true
 		}
-		// The KMIP keys sort after every application ID, under a prefix that earlier versions accept as a cursor.
+		// The KMIP keys sort after every application ID.
 		_ = section("1/", t.contextKeys) && section("2/", t.namedKeys) && section("3/", t.legacyKeys) &&
 			section("4/", t.applicationKeys) && section("4/~", t.kmipKeys)
 	}

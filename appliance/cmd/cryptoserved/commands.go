@@ -296,9 +296,7 @@ cluster, the other nodes keep running, and a quorum must be reachable.
 The invitation is recorded in this node's audit log. For one week, every node reports the
 recovery in its log and in 'cryptoserve status'. The user's name appears in
 'cryptoserve cluster status'. During that week, the new user does not count as a second
-approver.
-
-Below cluster protocol version 3, this command also finalizes that version irreversibly.`,
+approver.`,
 		Example: `  cryptoserved recover-access --config /etc/cryptoserve/config.yaml
   cryptoserved recover-access --config /etc/cryptoserve/config.yaml --tenant payments --role owner`,
 	}, func(c *cobra.Command, config config.Config) error {

@@ -18,7 +18,7 @@ type Report struct {
 	Overridden []string
 	// FromSetup describes the replicated keys that still have their value from the node's initial setup.
 	FromSetup map[string]string
-	// FromFile describes the replicated keys that the node's file or environment sets or adds to. Older versions omit it.
+	// FromFile describes the replicated keys that the node's file or environment sets or adds to.
 	FromFile map[string]string
 	// Pending lists the keys whose new values take effect when the node restarts.
 	Pending []string
@@ -34,9 +34,9 @@ type Check struct {
 	Restart []string
 	// HSMDown means that the node could not decrypt a new revision.
 	HSMDown bool
-	// Before and After hold the node's effective values of the Referenced keys. Older versions omit them.
+	// Before and After hold the node's effective values of the Referenced keys.
 	Before, After Values
-	// Disabled lists the protocols that the node would stop serving. Older versions omit it.
+	// Disabled lists the protocols that the node would stop serving.
 	Disabled []ProtocolUse
 }
 

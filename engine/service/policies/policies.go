@@ -18,7 +18,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// policyContextNameMax is the longest context name that released clients expect in a policy.
+// policyContextNameMax is the longest context name that a policy may name.
 const policyContextNameMax = 64
 
 // PolicySpec describes a policy.
