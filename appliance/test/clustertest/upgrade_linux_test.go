@@ -22,7 +22,7 @@ import (
 var finalizedMessages = regexp.MustCompile(`install the (version|program) that the other nodes|upgrade (the|this) node|` +
 	`unknown field|the log was changed`)
 
-// TestCompatRollingUpgrade upgrades three nodes of the previous release one at a time under load, rolls one back, finalizes
+// TestCompatRollingUpgrade upgrades three nodes of the previous release one at a time under load, rolls two back, finalizes
 // the upgrade, and checks that the released daemon then refuses to start. The load includes a Vault client, a KMIP client,
 // and decryptions that are never retried.
 func TestCompatRollingUpgrade(t *testing.T) {
@@ -40,27 +40,29 @@ func TestCompatRollingUpgrade(t *testing.T) {
 	c.start(t)
 
 	r := newUpgrade(t, c, released)
-	adapters := newAdapterClients(r.rollingChange)
-	load := func(what string) (end func()) {
-		endDecryptions, endWrites := r.decryptWithoutRetries(what, r.decryptions()), adapters.load(what)
-		return func() {
-			endWrites()
-			endDecryptions()
-		}
-	}
-
+	load := newAdapterClients(r.rollingChange).load
 	end := load("rolling upgrade from " + compat.Previous)
 	defer func() { end() }()
-	r.restartWith(c.nodes[0], c.binary)
-	r.restartWith(c.nodes[1], c.binary)
+
+	endDecryptions := r.decryptWithoutRetries("rolling upgrade from "+compat.Previous, r.decryptions())
+	defer endDecryptions()
+	for _, n := range c.nodes {
+		r.restartWith(n, c.binary)
+	}
+	r.restartWith(c.nodes[2], released) // roll back
 	r.awaitProtocolVersions(newest, newest, before)
+
+	// The following writes make the leader truncate its log. A follower that lags then installs a snapshot, which briefly
+	// ends its lease.
+	endDecryptions()
+
 	r.mixedWrites(c.nodes[0])
 	end() // the load changes the digest too
 	r.rejectedWrites(c.nodes[0], c.nodes[2])
 	r.mixedRestore(c.nodes[0])
 	end = load("rollback and rest of the upgrade from " + compat.Previous)
 	r.requireRejected(r.finalize(newest), "n3 ") // n3 runs the release; the wording depends on the leader
-	r.restartWith(c.nodes[1], released)          // roll back
+	r.restartWith(c.nodes[1], released)          // roll back a node that has applied those writes
 	r.awaitProtocolVersions(newest, before, before)
 	r.restartWith(c.nodes[1], c.binary)
 	r.restartWith(c.nodes[2], c.binary)
