@@ -54,6 +54,12 @@ func (n *Node) purgeDestroyedKeys() error {
 }
 
 func (n *Node) compact(ctx context.Context) error {
+	// A follower that lacks a truncated entry must install the snapshot, which ends its lease.
+	if n.isLeader() && !n.solo.Load() {
+		n.fsm.snapshotDelay.Store(int64(n.cfg.timing().election))
+		defer n.fsm.snapshotDelay.Store(0)
+	}
+
 	if err := n.snapshotAndTruncate(ctx, compactTrailingLogs); err != nil {
 		return err
 	}

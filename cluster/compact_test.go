@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -311,6 +312,27 @@ func TestCompactDuringWrites(t *testing.T) {
 					t.Errorf("tenant %d of writer %d is gone", i, w)
 				}
 			}
+		}
+	})
+}
+
+// A follower that installs a snapshot loses its lease, so a purge must not send one to a follower that lags slightly.
+func TestCompactLetsFollowersCatchUp(t *testing.T) {
+	withFaultyCluster(t, func(t *testing.T, g faultyCluster) {
+		leader, lagging := g.leader(), g.follower()
+		loads := lagging.fsm.snapshotLoads.Load()
+
+		g.of(lagging).syncTime.Store(int64(200 * time.Millisecond))
+		mustPropose(t, leader, statetest.LeaseOne, statetest.LeaseOne, statetest.LeaseOne, statetest.LeaseOne)
+
+		leader.fsm.pendingPurges.Add(1)
+		if err := leader.Compact(testContext(t)); err != nil {
+			t.Fatal(err)
+		}
+
+		g.requireLeases(3 * time.Second)
+		if lagging.fsm.snapshotLoads.Load() != loads {
+			t.Error("the follower had to install a snapshot")
 		}
 	})
 }

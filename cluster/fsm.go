@@ -53,6 +53,8 @@ type fsm struct {
 	digestTime atomic.Int64
 	// snapshotLoads counts the snapshots that have replaced the state.
 	snapshotLoads atomic.Uint64
+	// snapshotDelay, in nanoseconds, is how long a captured snapshot waits before it is written and the log is truncated.
+	snapshotDelay atomic.Int64
 
 	closed        <-chan struct{} // closed to abort a snapshot in progress; may be nil
 	disk          *storage.Store  // if nil, all imported keys stay in memory
@@ -352,6 +354,13 @@ type fsmSnapshot struct {
 
 // Persist writes the snapshot to sink, which must be a *storage.Sink.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	if delay := time.Duration(s.fsm.snapshotDelay.Load()); delay > 0 {
+		select {
+		case <-time.After(delay):
+		case <-s.fsm.closed: // aborts the write below
+		}
+	}
+
 	defer s.fsm.replay.startSnapshot()()
 	own, ok := sink.(*storage.Sink)
 	if !ok {
