@@ -59,7 +59,15 @@ func (a *app) addRepeatFlags(root *cobra.Command) {
 
 // isMissing reports whether err means that the object of a command does not exist.
 func isMissing(err error) bool {
-	return errors.Is(err, errNotFound) || errors.Is(err, errNoGrant) || errors.Is(err, client.ErrNotFound)
+	return errors.Is(err, errNotFound) || errors.Is(err, errNoGrant) ||
+		errors.Is(err, client.ErrNotFound) && !lacksRoute(err)
+}
+
+// lacksRoute reports whether the server does not know a request's route, which says nothing about the object. The error
+// has no code of its own, so the server keeps this text stable.
+func lacksRoute(err error) bool {
+	rejected, ok := errors.AsType[*client.Error](err)
+	return ok && rejected.Detail == "there is no such route"
 }
 
 // ignoreMissing adds --if-exists to a command that deletes an object.

@@ -81,7 +81,7 @@ func (e *httpError) Unwrap() error { return e.cause }
 
 // Errors that arise in HTTP handling, before a request reaches the engine.
 var (
-	// The CLI of release 1.6.0 matches ErrNoRoute's message. Do not change the text.
+	// The CLI matches ErrNoRoute's message. Do not change the text.
 	ErrNoRoute  = fault.New(fault.NotFound, "api.route", "there is no such route")
 	ErrNoMethod = &httpError{
 		mapping{http.StatusMethodNotAllowed, "Method not allowed", ""}, "method-not-allowed",
