@@ -9,24 +9,30 @@ import (
 	"cryptoserve/engine/service/nodes"
 )
 
-// minimumVersionPoll is how often a node below the minimum cluster protocol version checks its state.
-const minimumVersionPoll = 50 * time.Millisecond
+const (
+	// minimumVersionPoll is how often a node below the minimum cluster protocol version checks its state.
+	minimumVersionPoll = 50 * time.Millisecond
+	// maxUpgradeRetry limits the growing pause between failed attempts, whose audit records may use a full disk's reserve.
+	maxUpgradeRetry = time.Minute
+)
 
-// reachMinimumVersion returns once the cluster has finalized command.MinimumVersion, or ctx is canceled. The node must
-// have applied all committed entries.
-func (n *node) reachMinimumVersion(ctx context.Context) {
+// upgradeToMinimumVersion does this node's part in finalizing command.MinimumVersion. It returns once the cluster has
+// that version, or ctx is canceled. The node must have applied all committed entries.
+func (n *node) upgradeToMinimumVersion(ctx context.Context) {
 	if !n.engine.Admission.BelowMinimumVersion() {
 		return
 	}
 	n.log.Info("upgrading the cluster protocol version", "from", n.clusterRecord().ProtocolVersion(), "to", command.MinimumVersion)
 
 	logged := ""
-	for n.engine.Admission.BelowMinimumVersion() {
+	retry := announceRetry
+	for ctx.Err() == nil {
 		pause := minimumVersionPoll
 
-		err := n.engine.Membership.ReachMinimumVersion(ctx, n.memberRecord())
+		err := n.engine.Membership.ReachMinimumVersion(ctx, n.engine.Admission.ApplianceCall("start", ""), n.memberRecord())
 		if err != nil {
-			pause = announceRetry
+			pause = retry
+			retry = min(2*retry, maxUpgradeRetry)
 		}
 		if n.isNewFailure("minimum version", err) && ctx.Err() == nil {
 			n.log.Warn("failed to upgrade the cluster protocol version; retrying", "error", err)
@@ -37,13 +43,15 @@ func (n *node) reachMinimumVersion(ctx context.Context) {
 			n.log.Warn("waiting for the cluster protocol version", "detail", problem.Detail, "next_step", problem.NextStep)
 		}
 
-		select {
-		case <-ctx.Done():
+		paused, cancel := context.WithTimeout(ctx, pause)
+		reached := n.awaitMinimumVersion(paused) // another node may finalize
+		cancel()
+
+		if reached {
+			n.log.Info("upgraded the cluster protocol version", "version", command.MinimumVersion)
 			return
-		case <-time.After(pause):
 		}
 	}
-	n.log.Info("upgraded the cluster protocol version", "version", command.MinimumVersion)
 }
 
 // awaitMinimumVersion waits until this node's state has reached command.MinimumVersion, and returns false if ctx is

@@ -367,11 +367,12 @@ func (n *node) openCertificates() error { return n.pki.OpenServer(n.config().Ser
 const quorumNoticeDelay = 5 * time.Second
 
 // awaitQuorum waits until this node can serve requests from its local state: it has applied all committed entries, holds
-// a lease, and the cluster is at the minimum protocol version. In a single-node cluster it returns almost immediately.
+// a lease, and the cluster is at the minimum protocol version. If necessary, it finalizes that version, which is
+// irreversible. In a single-node cluster it returns almost immediately.
 func (n *node) awaitQuorum(ctx context.Context) {
 	n.awaitRaft(ctx)
 	if ctx.Err() == nil {
-		n.reachMinimumVersion(ctx)
+		n.upgradeToMinimumVersion(ctx)
 	}
 }
 

@@ -20,7 +20,6 @@ var oldVersionChecks = map[string]string{
 	// The startup step.
 	"engine/usecase.versionGate.below":                      "Keeps the services from running below the minimum",
 	"engine/service/membership.Service.ReachMinimumVersion": "Finalizes the minimum",
-	"engine/service/membership.Service.finalization":        "Starts the wait that protects the imported keys of version 2",
 
 	// These run before the cluster reaches the minimum.
 	"cluster.Node.renewHistory":          "An old state rejects the command, so its leader would append nothing",

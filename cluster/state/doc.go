@@ -27,7 +27,7 @@
 //	tables*.go              storage, indexes and counts      frozen
 //	snapshot_*.go           snapshots and backups            the formats are frozen
 //	view*.go                reads                            frozen, because rules use them; new ones can be added
-//	plan_*.go               the restore planner              free to change
+//	plan_*.go               the restore and upgrade planners free to change
 //
 // Whatever a rule calls in another package, such as a validator in package entity, is frozen too. Tests replay the
 // commands that each release has recorded, and fail if a result differs.

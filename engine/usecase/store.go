@@ -3,6 +3,7 @@ package usecase
 import (
 	"context"
 	"iter"
+	"time"
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
@@ -47,6 +48,9 @@ type View interface {
 	// Tenant returns a view restricted to one tenant. Apart from the lookups above, it is the only way to reach a
 	// tenant's records.
 	Tenant(id string) TenantView
+
+	// PlanUpgrade returns the commands with which the appliance itself applies one that raises the protocol version.
+	PlanUpgrade(raise command.Command, now time.Time) []command.Command
 
 	// Cluster returns the cluster record. Members returns all nodes, including removed ones, sorted by ID.
 	Cluster() *entity.Cluster

@@ -325,7 +325,9 @@ func (w *Fixture) whileStopped(work func(cluster.Config) error) {
 // ForceNew stops the node, forces a new cluster as force-new and a promotion do, and starts the node again.
 func (w *Fixture) ForceNew() {
 	w.T.Helper()
-	w.AddSelf("node_1", command.LatestVersion())
+	if w.Store.View().Member("node_1") == nil {
+		w.AddSelf("node_1", command.LatestVersion())
+	}
 	w.whileStopped(func(c cluster.Config) error { return Second(cluster.Recover(c, nil)) })
 	w.Restart()
 }

@@ -58,7 +58,7 @@ func newOldCluster(t *testing.T, version uint32, members int) oldCluster {
 }
 
 func (c oldCluster) upgrade() error {
-	return c.Engine.Membership.ReachMinimumVersion(c.T.Context(), c.self)
+	return c.Engine.Membership.ReachMinimumVersion(c.T.Context(), c.Engine.Admission.ApplianceCall("start", ""), c.self)
 }
 
 func (c oldCluster) wantVersion(want uint32) {
@@ -85,7 +85,7 @@ func TestOldClusterServesOnlyAtTheMinimumVersion(t *testing.T) {
 			records := c.Records(func() { c.Check(c.upgrade()) })
 			c.wantVersion(command.MinimumVersion)
 			audited := slices.ContainsFunc(records, func(r audit.Record) bool {
-				return r.Action == string(rbac.FinalizeVersion) && r.Resource == "8" && r.Result == audit.Success
+				return r.Action == string(rbac.FinalizeVersion) && r.Resource == fmt.Sprint(command.MinimumVersion) && r.Result == audit.Success
 			})
 			if !audited {
 				t.Errorf("got audit records %+v, want the finalization", records)
@@ -144,19 +144,51 @@ func TestUpgradeFromVersion2ProtectsImportedKeys(t *testing.T) {
 				t.Errorf("got %d invitations, want at most the previous %d", left, invitations)
 			}
 
-			const wait = 7 * 24 * time.Hour
-			destroyAfter := func(d time.Duration) error {
-				destroy := command.DestroyLegacy{
-					Tenant: oldTenant, Master: 1, At: c.Now().Add(d).UnixMilli(), Wait: wait.Milliseconds(), Reason: "migrated",
-				}
-				return testbed.Second(c.Store.Propose(t.Context(), destroy))
-			}
-			if err := destroyAfter(wait - time.Hour); fault.Of(err) != fault.KeyState {
-				t.Errorf("within the waiting period: got %v, want a rejection", err)
-			}
-			if err := destroyAfter(wait + time.Hour); err != nil {
-				t.Errorf("after the waiting period: got %v, want success", err)
-			}
+			c.wantImportedKeysProtected()
 		})
+	}
+}
+
+func TestForceNewFromVersion2ProtectsImportedKeys(t *testing.T) {
+	c := newOldCluster(t, 2, 3)
+	c.ForceNew()
+
+	c.Check(c.upgrade())
+	c.wantVersion(command.MinimumVersion)
+	c.wantImportedKeysProtected()
+}
+
+// wantImportedKeysProtected checks that the imported key can be destroyed only after a waiting period from now.
+func (c oldCluster) wantImportedKeysProtected() {
+	c.T.Helper()
+
+	const wait = 7 * 24 * time.Hour
+	destroyAfter := func(d time.Duration) error {
+		destroy := command.DestroyLegacy{
+			Tenant: oldTenant, Master: 1, At: c.Now().Add(d).UnixMilli(), Wait: wait.Milliseconds(), Reason: "migrated",
+		}
+		return testbed.Second(c.Store.Propose(c.T.Context(), destroy))
+	}
+
+	if err := destroyAfter(wait - time.Hour); fault.Of(err) != fault.KeyState {
+		c.T.Errorf("within the waiting period: got %v, want a rejection", err)
+	}
+	if err := destroyAfter(wait + time.Hour); err != nil {
+		c.T.Errorf("after the waiting period: got %v, want success", err)
+	}
+}
+
+// A waiting node cannot free its audit disk, because retention needs a lease and nobody can log in.
+func TestUpgradeSucceedsOnAFullAuditDisk(t *testing.T) {
+	c := newOldCluster(t, 4, 1)
+
+	records := c.Records(func() { c.Check(c.upgrade()) })
+	if len(records) == 0 {
+		t.Fatal("got no audit records")
+	}
+	for _, r := range records {
+		if r.Reserve != audit.ReserveRecovery {
+			t.Errorf("%s: got the reserve %v, want that of a recovery", r.Action, r.Reserve)
+		}
 	}
 }

@@ -1,0 +1,63 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"cryptoserve/cluster/state/memdb"
+	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/keys"
+)
+
+// stateWithImportedKey has the tenants ten-a, which has imported a key, and ten-b.
+func stateWithImportedKey(t *testing.T, version uint32) *memdb.MemDB {
+	create := statetest.NewCluster()
+	create.Cluster.CommandVersion = version
+
+	member := statetest.NewMember("node_1")
+	member.Member.CommandVersion = command.LatestVersion()
+
+	legacy := statetest.NewLegacy("ten-a", statetest.Orchard, "key_orchard_a1b2c3d4", 1)
+	legacy.Masters = []keys.LegacyMaster{statetest.NewMaster("ten-a", 1)}
+	legacy.Import = statetest.ImportHSM
+
+	db := New()
+	statetest.MustApply(t, db, Apply, create, member, statetest.NewTenant("ten-a"), statetest.NewTenant("ten-b"),
+		statetest.NewContext("ten-a", statetest.Orchard, statetest.OrchardKey(1, 1)),
+		statetest.HSMImport("ten-a", statetest.ImportHSM, 1, statetest.ExpiryTime), legacy)
+	return db
+}
+
+func TestUpgradePlanAvoidsATenantAtItsInvitationLimit(t *testing.T) {
+	db := stateWithImportedKey(t, 2)
+	for n := range maxInvitations {
+		var hash [32]byte
+		id := fmt.Sprintf("invitation_%016d", n)
+		copy(hash[:], id)
+		statetest.MustApply(t, db, Apply, statetest.NewInvitation("ten-a", id, hash, 10, statetest.ExpiryTime))
+	}
+
+	const now = statetest.ExpiryTime - 1
+	plan := NewView(db, 1).PlanUpgrade(command.FinalizeVersion{Version: command.MinimumVersion}, time.UnixMilli(now))
+	statetest.MustApply(t, db, Apply, plan...)
+
+	if got := NewView(db, 1).Cluster().LegacyUsesSince; got != now {
+		t.Errorf("LegacyUsesSince = %d, want %d", got, now)
+	}
+}
+
+func TestSiteRestoreStartsCountingUsesThatTheBackupLacks(t *testing.T) {
+	const now = 5000
+
+	for version, want := range map[uint32]int64{2: now, 3: 0} {
+		empty := New()
+		statetest.MustApply(t, empty, Apply, statetest.NewCluster())
+
+		restored := mustRestore(backupOf(stateWithImportedKey(t, version)), NewView(empty, 1), now)
+		if got := restored.Cluster().LegacyUsesSince; got != want {
+			t.Errorf("backup at version %d: LegacyUsesSince = %d, want %d", version, got, want)
+		}
+	}
+}
