@@ -102,6 +102,10 @@ func (n *node) flushArchive(ctx context.Context, failure error) {
 	if failure != nil && !removed {
 		return
 	}
+	if !n.engine.Admission.AtMinimumVersion() { // the archive and the signer have not started
+		return
+	}
+
 	if err := n.archive.Flush(ctx, n.signer, removed); err != nil {
 		n.log.Warn("failed to archive the last audit records; archiving resumes at the next start", "error", err)
 	}
@@ -109,7 +113,7 @@ func (n *node) flushArchive(ctx context.Context, failure error) {
 
 // auditFindings reports archiving or maintenance that is behind, and a log that has no copy off the host.
 func (n *node) auditFindings() (list []finding.Finding) {
-	if p := n.archive.Finding(time.Now()); p != nil {
+	if p := n.archive.Finding(time.Now()); p != nil && n.minimumVersionProblem() == nil { // that problem is the cause
 		list = append(list, finding.Finding{Code: p.Code, Detail: p.Detail, NextStep: p.NextStep})
 	}
 	if p := n.maintenance.Finding(); p != nil {

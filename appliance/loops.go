@@ -65,7 +65,7 @@ func (n *node) loops() []loop {
 		{"watches the audit log's backlog", immediately, func(ctx context.Context) { n.maintenance.Watch(ctx, n.audit) }},
 		{"writes audit tallies", immediately, n.audit.RunTallies},
 		{"signs the audit log", atMinimumVersion, n.signer.Run},
-		{"archives the audit log", immediately, func(ctx context.Context) {
+		{"archives the audit log", atMinimumVersion, func(ctx context.Context) {
 			n.archive.Run(ctx, n.signer, n.cfg.Audit.WitnessKeys())
 		}},
 		{"checks that every member signs its audit log", atMinimumVersion, func(ctx context.Context) {
