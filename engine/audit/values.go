@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// Released clients reject a line with an unknown field, so they cannot be sent old and new values. The log therefore
-// writes a record that has values as two consecutive lines of one segment: a values line, and the record without its
-// changes and commit index. Searches and tables join the two again.
+// The stored format has two consecutive lines of one segment for a record with old and new values: a values line, and
+// the record without its changes and commit index. Searches and tables join the two again.
 
 // valuesSuffix is appended to the action in a values line. The line keeps the action's prefix, tenant and kind, so it
 // has the same readers as its record.

@@ -78,10 +78,10 @@ func Upgrading(ctx context.Context) context.Context {
 }
 
 // BelowMinimumVersion reports whether this node's state is older than command.MinimumVersion. That is also true of a
-// starting node that has yet to replay the finalization.
+// starting node that has yet to replay the finalization. For an empty state, both it and AtMinimumVersion are false.
 func (a *Admission) BelowMinimumVersion() bool { return a.base.gate.below() }
 
 // AtMinimumVersion reports whether this node has a state, and it is at command.MinimumVersion or later.
 func (a *Admission) AtMinimumVersion() bool {
-	return !a.base.gate.below() && a.base.gate.reached.Load()
+	return a.base.Store.View().Cluster() != nil && !a.base.gate.below()
 }

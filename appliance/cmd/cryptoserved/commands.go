@@ -296,7 +296,10 @@ cluster, the other nodes keep running, and a quorum must be reachable.
 The invitation is recorded in this node's audit log. For one week, every node reports the
 recovery in its log and in 'cryptoserve status'. The user's name appears in
 'cryptoserve cluster status'. During that week, the new user does not count as a second
-approver.`,
+approver.
+
+On the data of an old release, this command first upgrades the cluster protocol version
+irreversibly, as 'cryptoserved serve' does.`,
 		Example: `  cryptoserved recover-access --config /etc/cryptoserve/config.yaml
   cryptoserved recover-access --config /etc/cryptoserve/config.yaml --tenant payments --role owner`,
 	}, func(c *cobra.Command, config config.Config) error {

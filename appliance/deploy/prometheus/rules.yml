@@ -143,7 +143,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A node cannot reach a quorum"
+          summary: "A node cannot reach a quorum, or waits for an upgrade of other members"
           description: "The node rejects almost all requests, because it may have missed revocations."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenodestale
       - alert: CryptoServeSplitBrain

@@ -24,7 +24,7 @@ const (
 	// AwaitingDestruction is the UseFilter.KeyID of all versions whose destruction is scheduled.
 	AwaitingDestruction = "awaiting-destruction"
 
-	problemUsesNotCounted = "the node did not count uses by key; upgrade it"
+	problemUsesNotCounted = "the node did not count uses by key"
 )
 
 // UseFilter selects and groups the uses of keys and secrets. An empty field selects all.

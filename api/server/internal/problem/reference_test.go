@@ -161,7 +161,8 @@ var referenceText = map[string]struct{ meaning, remedy string }{
 		"Retry later or on another node. Operators: run `cryptoserve status`.",
 	},
 	"stale-replica": {
-		"The node has lost contact with a quorum and may have missed revocations.",
+		"The node has lost contact with a quorum and may have missed revocations, or it " +
+			"[waits for an upgrade](../operate/upgrades.md#a-member-does-not-return) of other members.",
 		"Retry on another node. Operators: if all nodes return this code, see " +
 			"[quorum loss](../runbooks/quorum-loss.md).",
 	},
@@ -235,7 +236,7 @@ func TestErrorReference(t *testing.T) {
 	}
 }
 
-// TestNoRouteDetailIsStable pins the text that the 1.6.0 CLI matches to detect a server that lacks a route.
+// TestNoRouteDetailIsStable pins the text that the CLI matches to detect a server that lacks a route.
 func TestNoRouteDetailIsStable(t *testing.T) {
 	if got, want := Of(ErrNoRoute).Detail, "there is no such route"; got != want {
 		t.Errorf("detail = %q, want %q", got, want)
