@@ -75,7 +75,7 @@ func TestAppliance(t *testing.T) {
 		ShredVersion, MergeUsage, CreatePolicy, UpdateMember, CreateBackup, RehearseBackup, RecoverAccess,
 		SetCustodians, InviteMember, AddClientKey, IssueOpaqueToken, EnrollKMIPClient, RenewKMIPClient,
 		MoveMasterKey, ActivateMasterKey, PurgeHSMKeys, CreateSecretStore, ShredSecrets, ExpireKMIPLocks,
-		MarkDeparted, MarkReturned, EndOverlap, ChangeDualControl,
+		MarkDeparted, MarkReturned, EndOverlap, ChangeDualControl, FinalizeVersion,
 	}
 	for _, a := range actions {
 		if got := ApplianceMay(a); got != slices.Contains(may, a) {
