@@ -61,7 +61,10 @@ func (s *Server) createSecretStore(x *exchange, in *wire.CreateSecretStoreReques
 	// A KV version 2 store such as "team" may exist beside the mount "team/transit".
 	mayOverlap := !want.Unversioned && !strings.Contains(want.Name, "/")
 	hides := func(mount string) bool {
-		return mount == want.Name || !mayOverlap && entity.MountsOverlap(mount, want.Name)
+		if mayOverlap {
+			return mount == want.Name
+		}
+		return mount == want.Name || entity.MountsOverlap(mount, want.Name)
 	}
 	if v := s.vault.Load(); v != nil && slices.ContainsFunc(v.TransitMounts, hides) {
 		return codec.InvalidField("name", "is reserved for a transit mount, which would hide the store; choose another name")

@@ -288,7 +288,8 @@ func (s *Service) RotateTokens(
 			Certificate: next.Certificate, KMIPCertificate: next.KMIPCertificate, ClientKey: s.applications.NewClientKey(user, in.ClientKey),
 			KeepClientKeys: in.KeepClientKeys, By: applications.IssuerID(user),
 		}
-		if !cmd.KeepClientKeys || next.CertificateOnly() && !app.CertificateOnly() {
+		becomesCertificateOnly := next.CertificateOnly() && !app.CertificateOnly()
+		if !cmd.KeepClientKeys || becomesCertificateOnly {
 			next.ClientKeys = nil
 		}
 		applications.AddClientKeyTo(&next, cmd.ClientKey, &r)
