@@ -13,7 +13,7 @@ const (
 	// minimumVersionPoll is how often a node below the minimum cluster protocol version checks its state.
 	minimumVersionPoll = 50 * time.Millisecond
 	// maxUpgradeRetry limits the growing pause between failed attempts, whose audit records may use a full disk's reserve.
-	maxUpgradeRetry = time.Minute
+	maxUpgradeRetry = 15 * time.Second
 )
 
 // upgradeToMinimumVersion does this node's part in finalizing command.MinimumVersion. It returns once the cluster has
@@ -33,6 +33,8 @@ func (n *node) upgradeToMinimumVersion(ctx context.Context) {
 		if err != nil {
 			pause = retry
 			retry = min(2*retry, maxUpgradeRetry)
+		} else {
+			retry = announceRetry
 		}
 		if n.isNewFailure("minimum version", err) && ctx.Err() == nil {
 			n.log.Warn("failed to upgrade the cluster protocol version; retrying", "error", err)

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// stateWithImportedKey has the tenants ten-a, which has imported a key, and ten-b.
+// stateWithImportedKey has one tenant, ten-a, which has imported a key.
 func stateWithImportedKey(t *testing.T, version uint32) *memdb.MemDB {
 	create := statetest.NewCluster()
 	create.Cluster.CommandVersion = version
@@ -24,13 +24,13 @@ func stateWithImportedKey(t *testing.T, version uint32) *memdb.MemDB {
 	legacy.Import = statetest.ImportHSM
 
 	db := New()
-	statetest.MustApply(t, db, Apply, create, member, statetest.NewTenant("ten-a"), statetest.NewTenant("ten-b"),
+	statetest.MustApply(t, db, Apply, create, member, statetest.NewTenant("ten-a"),
 		statetest.NewContext("ten-a", statetest.Orchard, statetest.OrchardKey(1, 1)),
 		statetest.HSMImport("ten-a", statetest.ImportHSM, 1, statetest.ExpiryTime), legacy)
 	return db
 }
 
-func TestUpgradePlanAvoidsATenantAtItsInvitationLimit(t *testing.T) {
+func TestUpgradePlanPassesTheInvitationLimit(t *testing.T) {
 	db := stateWithImportedKey(t, 2)
 	for n := range maxInvitations {
 		var hash [32]byte
@@ -45,6 +45,9 @@ func TestUpgradePlanAvoidsATenantAtItsInvitationLimit(t *testing.T) {
 
 	if got := NewView(db, 1).Cluster().LegacyUsesSince; got != now {
 		t.Errorf("LegacyUsesSince = %d, want %d", got, now)
+	}
+	if got := len(NewView(db, 1).Tenant("ten-a").Invitations()); got != maxInvitations-1 {
+		t.Errorf("got %d invitations, want all but one of %d", got, maxInvitations)
 	}
 }
 
