@@ -56,7 +56,7 @@ func TestVersionsListsEveryRelease(t *testing.T) {
 	for _, e := range entries {
 		stored = append(stored, e.Name())
 	}
-	if !slices.Equal(stored, Versions()) {
+	if listed := slices.Sorted(slices.Values(Versions())); !slices.Equal(stored, listed) { // ReadDir puts v10 before v2
 		t.Errorf("testdata has %v, but Versions returns %v", stored, Versions())
 	}
 	if want := fmt.Sprint("v", PreviousProtocol); Previous != want {

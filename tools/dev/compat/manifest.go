@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,7 +73,7 @@ const (
 
 // Nodes returns the archived nodes that a release has.
 func Nodes(version string) []string {
-	if version < "v5" {
+	if !slices.Contains(versionsFrom("v5"), version) {
 		return []string{MainNode}
 	}
 	return []string{MainNode, RecoveredNode}
@@ -88,6 +89,12 @@ const (
 // Versions returns the testdata directories of all releases, from oldest to newest.
 func Versions() []string {
 	return []string{"v2", "v3", "v4", "v5", "v6", "v7", Previous}
+}
+
+// versionsFrom returns the part of Versions that begins with first, which must be one of them.
+func versionsFrom(first string) []string {
+	all := Versions()
+	return all[slices.Index(all, first):]
 }
 
 // File returns the contents of a file in the testdata directory of a released version.

@@ -111,10 +111,8 @@ func (u user) login(cli, url, dir, name string) {
 
 // eachRelease runs a subtest for each released version from the given one on.
 func eachRelease(t *testing.T, from string, test func(t *testing.T, version string)) {
-	for _, v := range Versions() {
-		if v >= from {
-			t.Run(v, func(t *testing.T) { test(t, v) })
-		}
+	for _, v := range versionsFrom(from) {
+		t.Run(v, func(t *testing.T) { test(t, v) })
 	}
 }
 
