@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,10 +16,9 @@ import (
 	"cryptoserve/tools/dev/compat"
 )
 
-// finalizedMessages matches the errors that runbooks/upgrade-rollback.md lists for a finalized cluster. A release reports
-// the first newer data that it reads: an audit record, a snapshot, the finalization, or a later command in the same batch.
-var finalizedMessages = regexp.MustCompile(`install the (version|program) that the other nodes|upgrade (the|this) node|` +
-	`unknown field|the log was changed`)
+// finalizedMessage is the error that runbooks/upgrade-rollback.md lists for a finalized cluster. It is the only one while
+// the latest protocol version adds no command, table or field, which the previous release could read first.
+const finalizedMessage = "install the version that the other nodes run"
 
 // TestCompatRollingUpgrade upgrades three nodes of the previous release one at a time under load, rolls two back, finalizes
 // the upgrade, and checks that the released daemon then refuses to start. The load includes a Vault client, a KMIP client,
@@ -101,8 +99,8 @@ func TestCompatRollingUpgrade(t *testing.T) {
 			t.Fatal("a program that does not know the commands of the cluster goes on")
 		}
 	}
-	if tail := last.Process.LogTail(32 << 10); !finalizedMessages.MatchString(tail) {
-		t.Errorf("the released program does not say what to do: %s", tail)
+	if tail := last.Process.LogTail(32 << 10); !strings.Contains(tail, finalizedMessage) {
+		t.Errorf("the log of the previous release lacks %q: %s", finalizedMessage, tail)
 	}
 	r.restartWith(last, c.binary)
 	if err := awaitConvergence(t.Context(), c); err != nil {
