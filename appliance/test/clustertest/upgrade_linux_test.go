@@ -59,8 +59,8 @@ func TestCompatRollingUpgrade(t *testing.T) {
 	r.rejectedWrites(c.nodes[0], c.nodes[2])
 	r.mixedRestore(c.nodes[0])
 	end = load("rollback and rest of the upgrade from " + compat.Previous)
-	r.requireRejected(r.finalize(newest), "n3 ") // n3 runs the release; the wording depends on the leader
-	r.restartWith(c.nodes[1], released)          // roll back a node that has applied those writes
+	r.requireRejected(c.finalize(t.Context(), newest), "n3 ") // n3 runs the release; the wording depends on the leader
+	r.restartWith(c.nodes[1], released)                       // roll back a node that has applied those writes
 	r.awaitProtocolVersions(newest, before, before)
 	r.restartWith(c.nodes[1], c.binary)
 	r.restartWith(c.nodes[2], c.binary)
@@ -69,7 +69,7 @@ func TestCompatRollingUpgrade(t *testing.T) {
 		t.Errorf("the status does not say what is left to do: %q %v", s.Upgrade, err)
 	}
 
-	if reply := r.finalize(newest); reply.Status != http.StatusOK {
+	if reply := c.finalize(t.Context(), newest); reply.Status != http.StatusOK {
 		t.Fatalf("finalise: %d %s %v", reply.Status, reply.Body, reply.Err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -130,8 +130,8 @@ func (r *rollingChange) awaitProtocolVersions(versions ...uint32) {
 	}
 }
 
-func (r *rollingChange) finalize(version uint32) Response {
-	return r.send(r.Context(), r.nodes[2], http.MethodPost, "/api/v1/cluster/finalise", r.Admin, wire.FinaliseRequest{Version: version})
+func (c *realCluster) finalize(ctx context.Context, version uint32) Response {
+	return c.send(ctx, c.nodes[2], http.MethodPost, "/api/v1/cluster/finalise", c.Admin, wire.FinaliseRequest{Version: version})
 }
 
 func (r *rollingChange) requireRejected(reply Response, text string) {

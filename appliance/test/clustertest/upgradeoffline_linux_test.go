@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -72,7 +73,8 @@ func (c *storedCluster) killDuringFinalization(disk *Disk, syncs uint64) bool {
 
 	disk.Slow(100 * time.Millisecond) // much longer than the interval of poll
 	c.launch(c.binary)
-	c.poll("a finalization", func() bool { return begun() || serves() })
+	auditChanged := c.watchAuditLogs()
+	c.poll("a finalization", func() bool { return serves() || auditChanged() && begun() })
 	if !begun() {
 		return false
 	}
@@ -83,6 +85,26 @@ func (c *storedCluster) killDuringFinalization(disk *Disk, syncs uint64) bool {
 	disk.Hang()
 	noError(c.t, forEach(c.nodes, func(n *Node) error { return n.Process.Kill() }))
 	return true
+}
+
+// watchAuditLogs returns a function that reports whether a node has written to its audit log since the last call. It
+// costs much less CPU time than reading the logs.
+func (c *storedCluster) watchAuditLogs() (changed func() bool) {
+	modified := map[string]time.Time{}
+
+	return func() (changed bool) {
+		for _, n := range c.nodes {
+			files, err := filepath.Glob(filepath.Join(n.DataDir, "audit", "*"))
+			noError(c.t, err)
+
+			for _, file := range files {
+				if info, err := os.Stat(file); err == nil && !info.ModTime().Equal(modified[file]) {
+					modified[file], changed = info.ModTime(), true
+				}
+			}
+		}
+		return changed
+	}
 }
 
 // poll waits for a condition that may last only briefly.

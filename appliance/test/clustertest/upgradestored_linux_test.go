@@ -13,9 +13,11 @@ import (
 // TestCompatRollingUpgradeUnfinalized upgrades a cluster that runs the previous release at an older protocol version. The
 // first upgraded node finalizes the minimum version.
 //
-// Until then the lease is only two seconds long, so this test does not share the CPU with the parallel ones.
+// Until then the lease is only two seconds long, so this test is not parallel. tools/dev/compat/cmd/compat selects it by
+// name, and runs it after all other work.
 func TestCompatRollingUpgradeUnfinalized(t *testing.T) {
-	c, u := storedOnPreviousRelease(t)
+	c, released := storedOnPreviousRelease(t)
+	u := newUpgrade(t, c.realCluster, released)
 
 	decryptions := append(c.decryptions(), u.decryptions()...)
 	end := u.decryptWithoutRetries("upgrade and rollback of unfinalized "+compat.Previous, decryptions)
@@ -36,14 +38,15 @@ func TestCompatRollingUpgradeUnfinalized(t *testing.T) {
 // pass through an old protocol version at every start.
 func TestCompatRollingUpgradeOldSnapshot(t *testing.T) {
 	t.Parallel()
-	c, u := storedOnPreviousRelease(t)
+	c, released := storedOnPreviousRelease(t)
 
 	old := map[*Node][]string{}
 	for _, n := range c.nodes {
 		old[n] = c.stored[n].Snapshots()
 	}
-	noError(t, eventually(t.Context(), func() error { return u.finalize(compat.PreviousProtocol).failure() }))
+	noError(t, eventually(t.Context(), func() error { return c.finalize(t.Context(), compat.PreviousProtocol).failure() }))
 	noError(t, c.awaitFinalized(t.Context(), compat.PreviousProtocol))
+	u := newUpgrade(t, c.realCluster, released) // it does not retry, so it needs the long lease
 
 	decryptions := append(c.decryptions(), u.decryptions()...)
 	end := u.decryptWithoutRetries("upgrade and rollback of "+compat.Previous+" with old snapshots", decryptions)
@@ -65,17 +68,17 @@ func TestCompatRollingUpgradeOldSnapshot(t *testing.T) {
 }
 
 // storedOnPreviousRelease starts the stored cluster with the previous release, which does not finalize anything.
-func storedOnPreviousRelease(t *testing.T) (*storedCluster, *upgrade) {
+func storedOnPreviousRelease(t *testing.T) (c *storedCluster, released string) {
 	t.Helper()
 	released, err := compat.Daemon(t.Context())
 	noError(t, err)
 
-	c := unpackStoredCluster(t)
+	c = unpackStoredCluster(t)
 	c.serve(released)
 	noError(t, c.awaitHealthy(t.Context(), len(c.nodes)))
 	noError(t, c.awaitFinalized(t.Context(), compat.ClusterProtocol))
 
-	return c, newUpgrade(t, c.realCluster, released)
+	return c, released
 }
 
 // rollBack returns all nodes of an upgraded cluster to the previous release, and requires equal states before and after.

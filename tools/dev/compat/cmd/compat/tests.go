@@ -22,16 +22,27 @@ var packages = []string{
 // resealPackage contains the compatibility tests that reseal a release's data keys. A quick run leaves them out.
 const resealPackage = "./appliance/test/lifecycletest"
 
+// shortLeaseTest tolerates no failed request while the lease is two seconds long, so it must not compete for the CPU.
+const (
+	shortLeaseTest    = "^TestCompatRollingUpgradeUnfinalized$"
+	shortLeasePackage = "./appliance/test/clustertest"
+)
+
 // event is a line of `go test -json`.
 type event struct{ Action, Package, Test, Output string }
 
-// tests runs the compatibility tests and returns their reports and failures.
-func tests(ctx context.Context) (lines []compat.Line, failures []string, err error) {
-	args := []string{"-tags", "compat,lifecycle", "-count=1", "-timeout=1h", "-json", "-run", "^TestCompat"}
-	args = append(args, packages...)
+// concurrentTests returns the arguments of go test that select all compatibility tests but shortLeaseTest.
+func concurrentTests() []string {
+	args := append([]string{"-run", "^TestCompat", "-skip", shortLeaseTest}, packages...)
 	if !testenv.Quick() {
 		args = append(args, resealPackage)
 	}
+	return args
+}
+
+// tests runs the selected tests and returns their reports and failures.
+func tests(ctx context.Context, selection ...string) (lines []compat.Line, failures []string, err error) {
+	args := append([]string{"-tags", "compat,lifecycle", "-count=1", "-timeout=1h", "-json"}, selection...)
 
 	c := exec.CommandContext(ctx, "tools/dev/gotest.sh", args...) // #nosec G204 -- constant arguments
 	c.Stderr = os.Stderr
