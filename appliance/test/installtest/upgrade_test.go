@@ -18,7 +18,7 @@ const upgradesPage = "operate/upgrades.md"
 // releasedPackage identifies the packages of a release.
 type releasedPackage struct {
 	commit string
-	// program is the version that the binaries report, and version that of the packages.
+	// program is the version that the build script takes, and version that of the packages.
 	program, version string
 }
 
@@ -50,7 +50,7 @@ func (m *host) copyPackage(file, to string) {
 }
 
 // TestPreviousRelease upgrades three nodes with edited configuration files from the package of the previous release,
-// without a terminal and while clients encrypt. It then recovers from the archive that the upgrade steps describe.
+// without a terminal and while clients encrypt. It then finalizes the upgrade.
 func TestPreviousRelease(t *testing.T) {
 	t.Parallel()
 	c := &cluster{lab: newLab(t)}
@@ -62,9 +62,6 @@ func TestPreviousRelease(t *testing.T) {
 	})
 	l := c.form()
 	first := c.nodes[0]
-	first.run(client + "echo kept for good | cryptoserve encrypt --context user-pii >/root/sealed")
-	first.run("cd /root\n" + c.block(upgradesPage, "tar ") + "\nsystemctl start cryptoserve")
-	c.awaitHealthy()
 
 	l.underLoad("the upgrade", func() {
 		repository, _, _ := strings.Cut(manual(t, "From the repository"), "apt-get install")
@@ -88,15 +85,62 @@ func TestPreviousRelease(t *testing.T) {
 	})
 	first.requireOutput(as("alice")+"cryptoserve cluster digest", "equal")
 	l.decryptAll()
+}
 
-	c.parallel(c.nodes, func(m *host) { m.run("systemctl stop cryptoserve") })
-	first.run("cd /root; mv " + dataDir + "/force-new.credential .; rm -r " + dataDir + "\n" +
-		"tar -x -C / -f cryptoserve-node.tar\n" + movePINs + "cp " + configFile + " edited.yaml\n" +
-		c.line("runbooks/quorum-loss.md", "force-new", "FILE", configFile, "CREDENTIAL", "force-new.credential") +
-		"\nsystemctl start cryptoserve")
-	first.requireOutput(client+"cryptoserve decrypt --context user-pii /root/sealed", "kept for good")
-	first.run("apt-get remove --yes cryptoserve; cmp " + configFile + " /root/edited.yaml")
-	first.run("apt-get purge --yes cryptoserve; test ! -e " + configFile + "; test -s " + dataDir + "/node.json")
+// TestPreviousReleaseOffline follows "Upgrade offline" from the deb of 1.2.0, in which config.yaml was a conffile. It
+// then goes back to 1.2.0 as that section describes.
+func TestPreviousReleaseOffline(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	previous := filepath.Join(l.buildRelease(unnumberedRelease), "cryptoserve_"+unnumberedVersion+"-1_amd64.deb")
+	m := l.start("node-1", "10.78.7.1")
+	m.copyPackage(previous, "/srv/previous.deb")
+
+	m.run(noninteractive + "apt-get install --yes /srv/previous.deb")
+	m.run(begin + firstRun)
+	m.run("echo '# edited' >>" + configFile + "; cp " + configFile + " /root/edited.yaml")
+	m.run(client + "echo stored by 1.2.0 | cryptoserve encrypt --context user-pii >/root/ciphertext")
+
+	m.upgradeOffline()
+	m.requireIntact(version(t))
+
+	newest := fmt.Sprint(command.LatestVersion())
+	m.run(as("alice") + "cryptoserve backup create")
+	m.requireOutput(as("alice")+l.line(upgradesPage, "cluster finalise"), "version "+newest)
+
+	m.undoOfflineUpgrade("/srv/previous.deb")
+	m.requireIntact(unnumberedVersion)
+
+	m.upgradeOffline()
+	m.run("apt-get remove --yes cryptoserve; cmp " + configFile + " /root/edited.yaml")
+	m.run("apt-get purge --yes cryptoserve; test ! -e " + configFile + "; test -s " + dataDir + "/node.json")
+}
+
+// upgradeOffline performs steps 2 to 6 of "Upgrade offline".
+func (m *host) upgradeOffline() {
+	m.t.Helper()
+	m.run(as("alice") + "cryptoserve cluster status; cryptoserve backup create")
+	m.run("cd /root\n" + m.block(upgradesPage, "tar -c"))
+
+	m.run(noninteractive + "apt-get install --yes /srv/cryptoserve/cryptoserve_*_amd64.deb")
+	m.run("systemctl start cryptoserve")
+	m.await(as("alice") + "cryptoserve cluster status") // fails while too few nodes are healthy
+}
+
+// undoOfflineUpgrade reinstalls an earlier package, and restores the archive that upgradeOffline created.
+func (m *host) undoOfflineUpgrade(deb string) {
+	m.t.Helper()
+	m.run("systemctl stop cryptoserve")
+	m.run("cd /root\n" + noninteractive + m.block(upgradesPage, "tar -x", "PACKAGE", deb))
+	m.run("systemctl start cryptoserve")
+}
+
+// requireIntact checks that the node runs a version, has the edited configuration, and decrypts the data of 1.2.0.
+func (m *host) requireIntact(program string) {
+	m.t.Helper()
+	m.requireOutput(client+"cryptoserve decrypt --context user-pii /root/ciphertext", "stored by 1.2.0")
+	m.requireOutput(as("alice")+"cryptoserve cluster status --output json", fmt.Sprintf(`"program": %q`, program))
+	m.run("cmp " + configFile + ` /root/edited.yaml; test -z "$(dpkg --audit)"`)
 }
 
 // TestPreviousReleaseRPM upgrades from the rpm of 1.2.0, in which config.yaml was a %config file.
