@@ -133,7 +133,9 @@ var unfencedMethods = []string{
 }
 
 // applianceOnly are those that only the appliance itself calls, whose commands name what they found.
-var applianceOnly = []string{"ApplianceCall", "CreateCluster", "CreateTenant", "InitializeSettings", "RestoreSite", "StartSession"}
+var applianceOnly = []string{
+	"ApplianceCall", "CreateCluster", "CreateTenant", "InitializeSettings", "ReachMinimumVersion", "RestoreSite", "StartSession",
+}
 
 // TestInvariant05NothingWithoutALease checks that every operation on a partitioned node fails without doing any work or
 // revealing anything but the partition.

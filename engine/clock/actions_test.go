@@ -19,6 +19,8 @@ import (
 const (
 	root     = "../.."
 	rulePage = "appliance/docs/internals/clock.md"
+	// loopTable is the function that lists the node's background loops.
+	loopTable = "appliance.loops"
 )
 
 var (
@@ -27,7 +29,8 @@ var (
 	codeSpan  = regexp.MustCompile("`([\\w.]+)`")
 	// schedulers maps each function that starts background work to the context that it passes to that work.
 	schedulers = map[string]string{
-		"appliance.serve": "background", "appliance.runPeriodicRound": "ctx", "periodic.RunTasks": "ctx", "periodic.runTasks": "ctx",
+		"appliance.serve": "background", loopTable: "ctx", "appliance.runPeriodicRound": "ctx", "appliance.runEngineTasks": "ctx",
+		"periodic.RunTasks": "ctx", "periodic.runTasks": "ctx",
 	}
 )
 
@@ -107,6 +110,15 @@ func declaredBounds(page string) (uses []string) {
 	return uses
 }
 
+// loopCall returns the call with which a row of the loop table is run, if its last element is a method value.
+func loopCall(row *ast.CompositeLit) *ast.CallExpr {
+	method, ok := row.Elts[len(row.Elts)-1].(*ast.SelectorExpr)
+	if !ok {
+		return &ast.CallExpr{Fun: ast.NewIdent("_")}
+	}
+	return &ast.CallExpr{Fun: method, Args: []ast.Expr{ast.NewIdent(schedulers[loopTable])}}
+}
+
 // eachCall visits the calls in the node's source. It names the caller as "package.function".
 func eachCall(t *testing.T, visit func(caller string, call *ast.CallExpr)) {
 	t.Helper()
@@ -128,6 +140,10 @@ func eachCall(t *testing.T, visit func(caller string, call *ast.CallExpr)) {
 				caller = file.Name.Name + "." + node.Name.Name
 			case *ast.CallExpr:
 				visit(caller, node)
+			case *ast.CompositeLit:
+				if caller == loopTable {
+					visit(caller, loopCall(node))
+				}
 			}
 		}
 		return nil

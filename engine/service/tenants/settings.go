@@ -90,6 +90,7 @@ func resolveOperatorScope(now, next *entity.Settings) {
 		next.OperatorAuditScope = now.OperatorAuditScope
 	case entity.TenantScope:
 		next.OperatorAuditScope = ""
+	case entity.ApplianceScope: // stored as it is
 	}
 }
 
