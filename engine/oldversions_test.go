@@ -20,6 +20,7 @@ var oldVersionChecks = map[string]string{
 	// The startup step.
 	"engine/usecase.versionGate.below":                      "Keeps the services from running below the minimum",
 	"engine/service/membership.Service.ReachMinimumVersion": "Finalizes the minimum",
+	"tools/cryptoserve.checkRollingUpgrade":                 "Restarts no node that would wait for the others",
 
 	// These run before the cluster reaches the minimum.
 	"cluster.Node.renewHistory":          "An old state rejects the command, so its leader would append nothing",

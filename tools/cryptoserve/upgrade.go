@@ -16,6 +16,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/procedure"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/command"
 )
 
 // hostSocket is the local administration socket in a packaged installation.
@@ -82,6 +83,10 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 	plan := procedure.Upgrade{Only: only}
 	for {
 		s, err := callWithTimeout(ctx, u.app, c, (*client.Client).Cluster)
+		if rejected := checkRollingUpgrade(&s); rejected != nil {
+			return rejected
+		}
+
 		progress := plan.Progress(&s)
 		why := progress.Blocker
 		if err == nil && why == "" {
@@ -106,6 +111,31 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 		if err := u.pause(ctx, why, err); err != nil {
 			return err
 		}
+	}
+}
+
+// checkRollingUpgrade rejects a cluster in which a restarted node would serve nothing until the others follow.
+func checkRollingUpgrade(s *wire.Cluster) error {
+	var primaries int
+	var outdated []string
+	for i := range s.Members {
+		m := &s.Members[i]
+		if m.Status != "active" || m.Standby {
+			continue
+		}
+
+		primaries++
+		if m.CommandVersion < command.MinimumVersion {
+			outdated = append(outdated, m.Name)
+		}
+	}
+	if len(outdated) == 0 || primaries == 1 {
+		return nil
+	}
+
+	return &hintError{
+		err:  errors.New("these nodes run a release that is too old for a rolling upgrade: " + strings.Join(outdated, ", ")),
+		hint: `follow "Upgrade offline" in operate/upgrades.md`,
 	}
 }
 
