@@ -47,6 +47,9 @@ func describeOutage(state *wire.State) *alert {
 	if reports("data-disk-full") {
 		a.Lines = append(a.Lines, "Its data disk is full or nearly full.")
 	}
+	if reports("members-outdated") {
+		a.Lines = append(a.Lines, "It waits until the other nodes have started with this release.")
+	}
 	if reports("stale-replica") {
 		a.Lines = append(a.Lines, "It cannot reach a quorum.")
 		a.Buttons = append(a.Buttons, link{Text: "Runbook: quorum loss", URL: manual.URL("runbooks/quorum-loss.md")})

@@ -49,6 +49,17 @@ func TestPagesNameTheRecoveryStepWithoutQuorum(t *testing.T) {
 	}
 }
 
+func TestWaitingForAnUpgradeIsNoQuorumLoss(t *testing.T) {
+	outage := describeOutage(&wire.State{State: wire.StateFailed, Reasons: []wire.Reason{{Code: "members-outdated"}}})
+
+	if text := strings.Join(outage.Lines, " "); !strings.Contains(text, "this release") || strings.Contains(text, "quorum") {
+		t.Errorf("got %q, want the upgrade as the cause", text)
+	}
+	if len(outage.Buttons) != 1 || !strings.HasSuffix(outage.Buttons[0].URL, "#cryptoservemembersoutdated") {
+		t.Errorf("got the links %+v, want only the finding's runbook", outage.Buttons)
+	}
+}
+
 func TestUnreportedStatusIsUnknown(t *testing.T) {
 	member := &wire.ClusterMember{ID: "node_1", Now: &wire.MemberState{}}
 	sections := nodeStatusSections(visitWith(t, nil, "/"), &wire.Cluster{}, member)

@@ -77,7 +77,8 @@ var Kinds = []Kind{
 	// Requests fail, or will after one more failure.
 	node("hsm-unavailable", Page, "The HSM does not respond, or rejects the PIN"),
 	node("audit-unavailable", Page, "Audit records cannot be written, or the audit disk is full"),
-	node("stale-replica", Page, "The node is running, but cannot reach a quorum or waits for an upgrade of other members"),
+	node("stale-replica", Page, "The node is running but cannot reach a quorum"),
+	node(membership.CodeMembersOutdated, Page, "The node serves nothing until the other members are upgraded"),
 	cluster("no-majority", Page, "Too few voters are healthy for a quorum"),
 	node("ledger-unavailable", Page, "Writes cannot be committed"),
 	node("settings-unavailable", Page, "The node cannot apply settings that it needs to serve applications"),

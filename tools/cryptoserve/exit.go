@@ -120,10 +120,11 @@ var problemHints = map[string]string{
 		"'cryptoserve status'",
 	"ledger-unavailable": "the cluster cannot commit writes, and this change may or may not have been " +
 		"applied; run 'cryptoserve status'",
-	"stale-replica": "this node is a standby or has lost contact with the cluster; retry, or use another node",
-	"not-leader":    "retry shortly",
-	"unavailable":   "run 'cryptoserve status', then retry",
-	"internal":      "give the request ID to an operator, who can find the cause in the node's log",
+	"stale-replica": "this node is a standby, has lost contact with the cluster or waits for an upgrade; retry, or use " +
+		"another node",
+	"not-leader":  "retry shortly",
+	"unavailable": "run 'cryptoserve status', then retry",
+	"internal":    "give the request ID to an operator, who can find the cause in the node's log",
 }
 
 // routeHints maps the error codes that originate in the HTTP layer to hints.

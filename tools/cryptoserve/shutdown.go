@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -102,7 +103,7 @@ copy of its disk.`,
 	return cmd
 }
 
-// awaitResumed waits until the local node is serving requests.
+// awaitResumed waits until the local node is serving requests, or waits only for the upgrade of other members.
 func (a *app) awaitResumed(ctx context.Context, socket string) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
@@ -113,6 +114,13 @@ func (a *app) awaitResumed(ctx context.Context, socket string) error {
 			a.note("the node is %s", s.State)
 			return nil
 		}
+
+		waitsForUpgrade := slices.ContainsFunc(s.Reasons, func(r wire.Reason) bool { return r.Code == "members-outdated" })
+		if waitsForUpgrade {
+			a.note("the node has a quorum, but waits for the upgrade of other members; run 'cryptoserve status'")
+			return nil
+		}
+
 		select {
 		case <-time.After(resumePoll):
 		case <-ctx.Done():

@@ -143,9 +143,17 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A node cannot reach a quorum, or waits for an upgrade of other members"
+          summary: "A node cannot reach a quorum"
           description: "The node rejects almost all requests, because it may have missed revocations."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservenodestale
+      - alert: CryptoServeMembersOutdated
+        expr: cryptoserve_finding{code="members-outdated"} == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "A node waits for the upgrade of other members"
+          description: "It rejects all requests until then. Run 'cryptoserve status' for their names."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservemembersoutdated
       - alert: CryptoServeSplitBrain
         expr: cryptoserve_finding{code="split-brain"} == 1
         labels: {severity: page}

@@ -8,6 +8,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="stale-replica"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="members-outdated"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="state-diverged"}', values: '1x15'}
@@ -76,6 +77,7 @@ tests:
           - {labels: '{alertname="CryptoServeTokenDown"}', value: 1}
           - {labels: '{alertname="CryptoServeAuditBlocked"}', value: 1}
           - {labels: '{alertname="CryptoServeNodeStale"}', value: 1}
+          - {labels: '{alertname="CryptoServeMembersOutdated"}', value: 1}
           - {labels: '{alertname="CryptoServeSplitBrain"}', value: 1}
           - {labels: '{alertname="CryptoServeNoWrites"}', value: 1}
           - {labels: '{alertname="CryptoServeStateDiverged"}', value: 1}
@@ -155,6 +157,7 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="hsm-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="audit-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="stale-replica"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="members-outdated"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="split-brain"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="ledger-unavailable"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="state-diverged"}', values: '0x60'}

@@ -197,7 +197,7 @@ func (c *storedCluster) namesDeadMember(n, dead *Node) error {
 	explains := func(r wire.Reason) bool {
 		namesLiving := slices.ContainsFunc(c.nodes, func(n *Node) bool { return strings.Contains(r.Detail, n.Name) })
 		namesWaysOut := strings.Contains(r.NextStep, "cluster remove") && strings.Contains(r.NextStep, "force-new")
-		return strings.Contains(r.Detail, dead.Name) && !namesLiving && namesWaysOut
+		return r.Code == "members-outdated" && strings.Contains(r.Detail, dead.Name) && !namesLiving && namesWaysOut
 	}
 	if state.State != wire.StateFailed || !slices.ContainsFunc(state.Reasons, explains) {
 		return fmt.Errorf("the state of %s does not name %s and the ways out: %s", n.Name, dead.Name, reply.Body)

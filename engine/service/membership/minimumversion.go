@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
@@ -43,6 +42,9 @@ func (s *Service) ReachMinimumVersion(ctx context.Context, c *usecase.Call, self
 	})
 }
 
+// CodeMembersOutdated is the code of MinimumVersionProblem.
+const CodeMembersOutdated = "members-outdated"
+
 // minimumRelease introduced command.MinimumVersion, and is the last release that serves requests below it.
 const minimumRelease = "1.6.0"
 
@@ -51,17 +53,26 @@ const minimumRelease = "1.6.0"
 func (s *Service) MinimumVersionProblem() *nodes.Problem {
 	view := s.store.View()
 	problem := &nodes.Problem{
-		Code: fault.StaleReplica.Code(),
+		Code: CodeMembersOutdated,
 		Detail: fmt.Sprintf("The node serves no requests until the cluster moves from protocol version %d to %d.",
 			view.Cluster().ProtocolVersion(), command.MinimumVersion),
 		NextStep: "Wait for the nodes to finalize it. If this persists, see the node's log for the cause.",
 	}
 
-	if outdated := outdatedMembers(view, command.MinimumVersion); len(outdated) > 0 {
-		problem.Detail += " Not every member is ready for that: " + strings.Join(outdated, ", ") + "."
-		problem.NextStep = "Install this release on those members and start them. If one is permanently lost, either " +
-			"install release " + minimumRelease + " and run 'cryptoserve cluster remove NODE', or stop all nodes and run " +
-			"'cryptoserved cluster force-new --config FILE --credential FILE' on one. See operate/upgrades.md."
+	var names []string
+	for _, m := range view.Members() {
+		if isOutdated(m, command.MinimumVersion) {
+			names = append(names, nodes.MemberName(m, m.ID))
+		}
 	}
+	if len(names) == 0 {
+		return problem
+	}
+
+	problem.Detail += " These members have not yet started with this release: " + strings.Join(names, ", ") + "."
+	problem.NextStep = "Follow \"Upgrade offline\" in operate/upgrades.md, which also describes the way back. " +
+		"Starting those members with this release completes the upgrade irreversibly. If one is permanently lost, either " +
+		"install release " + minimumRelease + " and run 'cryptoserve cluster remove NODE', or stop all nodes and run " +
+		"'cryptoserved cluster force-new --config FILE --credential FILE' on one."
 	return problem
 }

@@ -174,7 +174,7 @@ func (s *Service) Upgrade() *Upgrade {
 		Version: newest,
 		Detail: fmt.Sprintf("An upgrade is incomplete: cluster protocol version %d is not finalized, so its new "+
 			"features and behavior fixes are not in effect. Until it is finalized, each node can be rolled back "+
-			"to the previous version.", newest),
+			"to release %s.", newest, minimumRelease),
 		NextStep: fmt.Sprintf(
 			"Run 'cryptoserve cluster finalise %d' once you have verified the new version.", newest),
 	}
@@ -186,10 +186,15 @@ func (s *Service) Upgrade() *Upgrade {
 	return u
 }
 
+// isOutdated reports whether a member keeps the cluster from finalizing a version.
+func isOutdated(m *entity.Member, version uint32) bool {
+	return m.Primary() && m.CommandVersion < version
+}
+
 // outdatedMembers describes each active member that does not support the given cluster protocol version.
 func outdatedMembers(view usecase.View, version uint32) (old []string) {
 	for _, m := range view.Members() {
-		if m.Primary() && m.CommandVersion < version {
+		if isOutdated(m, version) {
 			old = append(old, fmt.Sprintf("%s supports up to protocol version %d", nodes.MemberName(m, m.ID), m.CommandVersion))
 		}
 	}

@@ -162,7 +162,7 @@ var referenceText = map[string]struct{ meaning, remedy string }{
 	},
 	"stale-replica": {
 		"The node has lost contact with a quorum and may have missed revocations, or it " +
-			"[waits for an upgrade](../operate/upgrades.md#a-member-does-not-return) of other members.",
+			"[waits for an upgrade](../operate/upgrades.md#a-node-waits-for-other-members) of other members.",
 		"Retry on another node. Operators: if all nodes return this code, see " +
 			"[quorum loss](../runbooks/quorum-loss.md).",
 	},
