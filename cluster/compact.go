@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -64,6 +65,19 @@ func (n *Node) compact(ctx context.Context) error {
 		return err
 	}
 	return n.storage.Shred(ctx)
+}
+
+// awaitSnapshotDelay returns early if the node is closed, which also aborts the snapshot.
+func (f *fsm) awaitSnapshotDelay() {
+	delay := time.Duration(f.snapshotDelay.Load())
+	if delay == 0 {
+		return
+	}
+
+	select {
+	case <-time.After(delay):
+	case <-f.closed:
+	}
 }
 
 // lockSnapshots acquires the lock that serializes snapshotAndTruncate, which can take minutes.

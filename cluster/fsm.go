@@ -354,12 +354,7 @@ type fsmSnapshot struct {
 
 // Persist writes the snapshot to sink, which must be a *storage.Sink.
 func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if delay := time.Duration(s.fsm.snapshotDelay.Load()); delay > 0 {
-		select {
-		case <-time.After(delay):
-		case <-s.fsm.closed: // aborts the write below
-		}
-	}
+	s.fsm.awaitSnapshotDelay()
 
 	defer s.fsm.replay.startSnapshot()()
 	own, ok := sink.(*storage.Sink)
