@@ -389,22 +389,27 @@ func TestConsoleAuditFilters(t *testing.T) {
 	b := browse(t, d, d.file("owner.token"))
 	postCreated[wire.Context](d.as("owner.token"), "/api/v1/contexts", wire.CreateContextRequest{Name: "invoices"})
 	b.open("/console/contexts", nil)
-	for query, want := range map[string][2]bool{ // whether context.create and context.list are listed
-		"":                                  {true, false},
-		"?range=1h":                         {true, false},
-		"?reads=yes":                        {true, true},
-		"?action=context.list":              {false, true},
-		"?result=denied":                    {false, false},
-		"?to=2001-01-01T00:00:00Z":          {false, false},
-		"?from=2001-01-01T00:00:00%2B05:30": {true, false},
-		"?from=2001-01-01":                  {true, false},
+
+	for _, c := range []struct {
+		query string
+		want  [2]bool // whether context.create and context.list are listed
+	}{
+		{"?reads=yes", [2]bool{true, true}}, // first, because the reads of later pages push the creation off this one
+		{"", [2]bool{true, false}},
+		{"?range=1h", [2]bool{true, false}},
+		{"?action=context.list", [2]bool{false, true}},
+		{"?result=denied", [2]bool{false, false}},
+		{"?to=2001-01-01T00:00:00Z", [2]bool{false, false}},
+		{"?from=2001-01-01T00:00:00%2B05:30", [2]bool{true, false}},
+		{"?from=2001-01-01", [2]bool{true, false}},
 	} {
-		resp, text := b.open("/console/audit"+query, nil)
+		resp, text := b.open("/console/audit"+c.query, nil)
 		got := [2]bool{strings.Contains(text, `">context.create<`), strings.Contains(text, `">context.list<`)}
-		if resp.StatusCode != http.StatusOK || got != want {
-			t.Errorf("%q: %s, create and list shown = %v, want %v", query, resp.Status, got, want)
+		if resp.StatusCode != http.StatusOK || got != c.want {
+			t.Errorf("%q: %s, create and list shown = %v, want %v", c.query, resp.Status, got, c.want)
 		}
 	}
+
 	if _, text := b.open("/console/audit", nil); !regexp.MustCompile(`data-seconds>[\d-]+ \d\d:\d\d:\d\d UTC<`).MatchString(text) {
 		t.Errorf("times lack seconds or a time zone: %s", text)
 	}
