@@ -50,6 +50,11 @@ func since8(txn *memdb.Txn) bool {
 	return first[entity.Cluster](txn, tableCluster, indexID, "").Since8()
 }
 
+// since9 reports whether the rules and fields of cluster protocol version 9 apply.
+func since9(txn *memdb.Txn) bool {
+	return first[entity.Cluster](txn, tableCluster, indexID, "").Since9()
+}
+
 func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome {
 	members := activeMembers(txn)
 	switch {

@@ -64,7 +64,8 @@ func (b *Base) ChangeAsApplication(ctx context.Context, c *Call, r *audit.Record
 // lostRace reports whether a write failed with a conflict that building its command again may resolve.
 func lostRace(err error) bool {
 	cause := fault.CauseOf(err)
-	return fault.Of(err) == fault.Conflict && cause != command.CauseQuota && cause != command.CauseNameTaken
+	lasting := cause == command.CauseQuota || cause == command.CauseNameTaken || cause == CauseLossRisk
+	return fault.Of(err) == fault.Conflict && !lasting
 }
 
 // buildForApplication authorizes a write and returns its guarded command, or nil if there is nothing to write.

@@ -44,6 +44,10 @@ func (b *Base) ChangeWithApproval(
 		if user == nil {
 			return nil, fault.New(fault.Forbidden, "engine.approval", "this operation requires approval and can be requested only by a user")
 		}
+
+		if c.Force {
+			about.Resource += entity.ForcedMark
+		}
 		if waiting, err = b.NewApproval(user, about, cmd, needed); err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package usecase
 
 import (
 	"cmp"
+	"strings"
 	"sync"
 
 	"cryptoserve/engine/access/rbac"
@@ -40,13 +41,18 @@ func (b *Base) Record(call *Call, record *audit.Record) error {
 	resource := record.Resource
 	context := record.Context
 	keyID := record.KeyID
+	cause := record.Cause
 	defer func() {
 		record.Resource = resource
 		record.Context = context
 		record.KeyID = keyID
+		record.Cause = cause
 	}()
 	b.redactRecord(call, record)
 
+	if call.Force {
+		record.Cause = strings.TrimPrefix(cause+", "+CauseForced, ", ")
+	}
 	if call.UserAgent != "" {
 		record.UserAgent = b.userAgents.redact(call.UserAgent)
 	}

@@ -20,6 +20,8 @@ type Call struct {
 	Receipt   audit.Receipt
 	// Background marks a request that the console makes without a user's action.
 	Background bool
+	// Force makes the loss guard let the request through. Only the handlers of users' requests set it.
+	Force bool
 	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next audit record for
 	// the same action and address includes the number of such calls.
 	AuditCoalesced bool

@@ -142,6 +142,9 @@ func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
 			return err
 		}
 	}
+	if err := b.guardLoss(ctx, c, cmd); err != nil {
+		return err
+	}
 	if err := b.settleRecheck(ctx, c); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"log/slog"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,6 +32,7 @@ type Base struct {
 	audit      AuditLog
 	implicit   func(entity.ClientName) error // see GuardImplicit
 	mayCommit  func(command.Command) error   // see GuardCommits
+	lossChecks map[reflect.Type][]lossCheck  // see GuardLoss
 	limits     *limits
 	throttles  throttles
 	work       workQueues
@@ -47,7 +49,8 @@ type Base struct {
 func New(store Store, audit AuditLog, log *slog.Logger, now func() time.Time, relyingParty string) *Base {
 	gate := &versionGate{Store: store}
 	b := &Base{Store: gate, gate: gate, Log: log, Now: now, audit: audit, limits: newLimits(),
-		throttles: newThrottles(), work: newWorkQueues(), rotations: NewKeyedLock()}
+		throttles: newThrottles(), work: newWorkQueues(), rotations: NewKeyedLock(),
+		lossChecks: map[reflect.Type][]lossCheck{}}
 	b.SetRelyingParty(relyingParty)
 	return b
 }

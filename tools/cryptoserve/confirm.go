@@ -121,3 +121,8 @@ func (a *app) promptForWord(ctx context.Context, word string) error {
 		return context.Cause(ctx)
 	}
 }
+
+// addForceFlag adds --force to a command that the node's loss guard covers. The usage text completes "proceed even if".
+func addForceFlag(cmd *cobra.Command, force *bool, condition string) {
+	cmd.Flags().BoolVar(force, "force", false, "proceed even if "+condition)
+}

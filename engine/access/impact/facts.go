@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
@@ -27,6 +28,8 @@ type Facts struct {
 	// Callers returns the callers for which the audit logs show a use in the last 30 days, most recent first, and the
 	// reasons why some may be missing. If Callers is nil, plans do not list recent callers.
 	Callers func(Use) (list []Caller, gaps []string)
+	// Risks runs the loss guard's checks on a command. If Risks is nil, plans do not show its verdict.
+	Risks func(command.Command) loss.Risks
 	// Nodes returns the status of the cluster's nodes, or nothing if it is unknown. Node is the ID of the node that
 	// serves the request.
 	Nodes func() []entity.NodeStatus
@@ -57,7 +60,8 @@ type Facts struct {
 	AwaitsKeyChoice func(backup string) bool
 
 	// request is the stored command if the plan is for an approver, and otherwise nil.
-	request command.Command
+	request       command.Command
+	requestForced bool
 }
 
 // Tenant is the part of a tenant's state that plans read.

@@ -60,6 +60,7 @@ func planDecision(f *Facts, id string) (*Plan, error) {
 	}
 	facts := *f
 	facts.request = cmd
+	facts.requestForced = a.Forced()
 	inner, err := requested.plan(&facts, about.Target)
 	switch {
 	case err == nil:

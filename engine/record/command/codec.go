@@ -101,6 +101,20 @@ func decodeContents(c Command) (unwrapped Command, err error) {
 // the inner command therefore stops at this log entry, not at the later entry that would execute it.
 type wrapper interface{ Inner() (Command, error) }
 
+// Unwrap returns the innermost command that c wraps, or c itself if it is no wrapper.
+func Unwrap(c Command) (Command, error) {
+	w, ok := c.(wrapper)
+	if !ok {
+		return c, nil
+	}
+
+	inner, err := w.Inner()
+	if err != nil {
+		return nil, err
+	}
+	return Unwrap(inner)
+}
+
 // Inner decodes the command that o wraps.
 func (o Once) Inner() (Command, error) { return decodeNested(o, o.Command) }
 

@@ -1,5 +1,7 @@
 package entity
 
+import "strings"
+
 // ApprovalState is the state of an approval request. Its names appear in rejection texts and must not change.
 type ApprovalState uint8
 
@@ -62,3 +64,10 @@ type Approval struct {
 // ReasonMax is the maximum length of a user-supplied reason, in characters. Protocol versions before 3 count bytes
 // instead.
 const ReasonMax = 512
+
+// ForcedMark ends the Resource of a request that overrides the loss guard. Unlike a field, it can be stored at every
+// cluster protocol version, and every release's clients show it to the approver. No resource ends like this otherwise.
+const ForcedMark = " (forced)"
+
+// Forced reports whether the requester forced the operation.
+func (a *Approval) Forced() bool { return strings.HasSuffix(a.Resource, ForcedMark) }

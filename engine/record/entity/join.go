@@ -122,6 +122,9 @@ func (c *Cluster) Since7() bool { return c.ProtocolVersion() >= 7 }
 // Since8 is like Since3, for cluster protocol version 8.
 func (c *Cluster) Since8() bool { return c.ProtocolVersion() >= 8 }
 
+// Since9 is like Since3, for cluster protocol version 9.
+func (c *Cluster) Since9() bool { return c.ProtocolVersion() >= 9 }
+
 // ParseNodeKey parses a node's public key: an ECDSA P-256 SubjectPublicKeyInfo in DER.
 func ParseNodeKey(spki []byte) (*ecdsa.PublicKey, error) {
 	public, err := x509.ParsePKIXPublicKey(spki)

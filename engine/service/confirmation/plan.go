@@ -6,9 +6,11 @@ import (
 	"strings"
 
 	"cryptoserve/engine/access/impact"
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/internal/keyref"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -150,6 +152,7 @@ func (s *Service) computePlan(
 	}
 	if callers {
 		f.Callers = func(u impact.Use) ([]impact.Caller, []string) { return s.recentCallers(ctx, user, tenant, u) }
+		f.Risks = func(cmd command.Command) loss.Risks { return s.base.Risks(ctx, c, cmd) }
 	}
 	p, err := act.Plan(f, target)
 	if err == nil && callers {

@@ -20,6 +20,9 @@ func ApprovalDetails(a *entity.Approval) []string {
 		return []string{"this node cannot decode the requested operation"}
 	}
 	var list []string
+	if a.Forced() {
+		list = append(list, "forced: proceeds even if there is evidence that it loses data")
+	}
 	if d, ok := cmd.(command.Delayed); ok {
 		list = append(list, "waiting period: "+d.WaitingPeriod().String()+" after the final approval")
 	}
@@ -115,6 +118,8 @@ func (s *Service) DecideApproval(ctx context.Context, c *usecase.Call, id string
 		}
 		if r.Cause = string(found.Act); !approve {
 			r.Cause += ", rejected" // audited because the approval request is deleted later
+		} else if found.Forced() {
+			r.Cause += ", " + usecase.CauseForced
 		}
 		return command.DecideApproval{Tenant: c.Subject.Tenant, ID: id, Decision: entity.Decision{
 			// If this is the last required approval, the operation's waiting period is measured from At.
