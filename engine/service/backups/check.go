@@ -82,9 +82,8 @@ func (s *Service) expectedBackups() []*entity.BackupRun {
 	var created, restored []*entity.BackupRun
 	schedule := s.activeSchedule()
 	for _, r := range slices.Backward(s.store.View().BackupRuns()) {
-		counts := schedule == nil || r.Target == schedule.Target || s.inDrill() && r.Target == s.config.Drill.Name
 		switch {
-		case !r.Succeeded() || r.Rehearse || !counts:
+		case !r.Succeeded() || r.Rehearse || !s.countsFor(schedule, r):
 		case r.Restore:
 			restored = append(restored, r)
 		default:
@@ -92,6 +91,11 @@ func (s *Service) expectedBackups() []*entity.BackupRun {
 		}
 	}
 	return append(created, restored...)
+}
+
+// countsFor reports whether a run used the schedule's target or a drill's. Without a schedule, every run counts.
+func (s *Service) countsFor(schedule *entity.BackupSchedule, r *entity.BackupRun) bool {
+	return schedule == nil || r.Target == schedule.Target || s.inDrill() && r.Target == s.config.Drill.Name
 }
 
 // RefreshBackupStatus checks the backup targets now, so that a status request does not have to rely on the last

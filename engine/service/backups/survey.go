@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -174,6 +175,11 @@ func (s *Service) runSurvey(ctx context.Context) error {
 // pendingTargets stands for the targets that the node has not opened yet.
 const pendingTargets = "the targets in the cluster settings"
 
+// notConfigured follows the name of the schedule's target if only other nodes have it.
+const notConfigured = ", which is not configured on this node"
+
+func isForeignTarget(place string) bool { return strings.HasSuffix(place, notConfigured) }
+
 func (s *Service) targetsPending() bool {
 	return s.config.TargetsPending != nil && s.config.TargetsPending()
 }
@@ -207,7 +213,7 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 		files = append(files, found...)
 	}
 	if schedule != nil && len(targets) > 0 && !slices.ContainsFunc(targets, scheduled) {
-		unread = append(unread, "target "+schedule.Target+", which is not configured on this node")
+		unread = append(unread, "target "+schedule.Target+notConfigured)
 	}
 	return files, slices.Compact(unread)
 }

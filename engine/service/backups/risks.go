@@ -1,0 +1,102 @@
+package backups
+
+import (
+	"slices"
+	"time"
+
+	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/nodes"
+)
+
+// This file has the evidence for which unattended steps wait. None of it contacts another node or a target.
+
+// RotationRisks reports that backups are failing, so a new key version might reach no backup. The next good backup
+// ends that. A cluster that has set up no backups has no such risk.
+func (s *Service) RotationRisks() loss.Risks {
+	evidence := s.backupFailure()
+	if evidence == "" {
+		return nil
+	}
+
+	return loss.Risks{{
+		Evidence: evidence,
+		SafeWay:  "see 'cryptoserve backup list --runs', repair the backup target, and run 'cryptoserve backup create'",
+	}}
+}
+
+// backupFailure describes how backups fail, or returns "". Unlike BackupProblem, it allows no grace period after a
+// start, and counts manual backups.
+func (s *Service) backupFailure() string {
+	schedule := s.activeSchedule()
+	manual := len(s.expectedBackups()) > 0 && s.surveys()
+	if s.config.Archive == nil || schedule == nil && !manual {
+		return ""
+	}
+
+	attempt, success := s.lastBackups(schedule)
+	switch {
+	case attempt != success:
+		return "the last backup failed at " + nodes.FormatMillis(attempt.At)
+	case schedule != nil && success == nil:
+		return "no scheduled backup has succeeded yet"
+	case schedule != nil && since(success.At, s.now()) > time.Duration(schedule.EveryMinutes)*time.Minute+backupLateAfter:
+		return "the next backup is overdue, and " + describeLastSuccess(success.At)
+	case s.lastCheck() == nil:
+		return "the latest backup has not been checked since this node started"
+	case s.missingBackup() != nil:
+		return "the latest backup cannot be retrieved"
+	}
+	return ""
+}
+
+// lastBackups returns the last finished and the last successful backup run. Either may be nil. If there is a schedule,
+// only its target counts.
+func (s *Service) lastBackups(schedule *entity.BackupSchedule) (attempt, success *entity.BackupRun) {
+	for _, r := range s.store.View().BackupRuns() {
+		finished := isRun(r, false) && !r.Pending && !backupfile.FutureDated(time.UnixMilli(r.At), s.now())
+		if !finished || !s.countsFor(schedule, r) {
+			continue
+		}
+
+		attempt = r
+		if r.Succeeded() {
+			success = r
+		}
+	}
+	return attempt, success
+}
+
+// ErasureRisks reports that the backup targets have, or may have, writes that the cluster lacks. One of those writes may
+// have canceled an erasure.
+func (s *Service) ErasureRisks() (risks loss.Risks) {
+	last := s.surveyor.result.Load() // before the findings, which a survey saves first
+	if s.surveys() && !last.ended() {
+		risks = append(risks, loss.Risk{
+			Evidence: "the backup targets have not been read since this node started",
+			SafeWay:  "wait for the check of the backup targets",
+		})
+	}
+
+	for _, place := range last.unreadable() {
+		risks = append(risks, loss.Risk{
+			Evidence: "the check for lost writes cannot read " + place,
+			SafeWay:  "make the backup target readable, or remove it from backup.targets if it is lost",
+		})
+	}
+
+	if len(s.findingsThrough(entity.HoldUnplaced)) > 0 {
+		risks = append(risks, loss.Risk{
+			Evidence: "a backup may have writes that this cluster lacks",
+			SafeWay:  "restore or dismiss that backup, as 'cryptoserve status' describes",
+		})
+	}
+	return risks
+}
+
+// unreadable returns the places that the survey tried to read, but could not. It omits a target that only other nodes
+// have, because those nodes check it.
+func (v *survey) unreadable() []string {
+	return slices.DeleteFunc(slices.Clone(v.unread), isForeignTarget)
+}
