@@ -68,6 +68,7 @@ func versionKind() recordKind[keys.Version] {
 		material: versionMaterial(),
 		deadline: &deadline[keys.Version]{
 			at:         func(r *keys.Version) *int64 { return &r.DestroyAt },
+			request:    func(r *keys.Version) *keys.Destruction { return &r.Destruction },
 			index:      indexDestruction,
 			order:      func(a, b *keys.Version) int { return cmp.Compare(a.ID, b.ID) },
 			candidates: versionsDueBy,

@@ -39,6 +39,7 @@ func legacyMasterKind() recordKind[keys.LegacyMaster] {
 		material: legacyMasterMaterial(),
 		deadline: &deadline[keys.LegacyMaster]{
 			at:         func(r *keys.LegacyMaster) *int64 { return &r.DestroyAt },
+			request:    func(r *keys.LegacyMaster) *keys.Destruction { return &r.Destruction },
 			index:      indexID,
 			candidates: func(t *TenantView, _ int64) []*keys.LegacyMaster { return t.LegacyMasters() },
 		},

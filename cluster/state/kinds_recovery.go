@@ -118,7 +118,7 @@ func (k *recordKind[R]) withStamps(record any, set stamp.Set) any {
 func (k *recordKind[R]) afterFork(f *fork, record any) any {
 	next := *record.(*R)
 	if at := k.deadlineOf(&next); at != nil && *at != 0 { // the cancellation may be among the lost writes
-		*at = max(*at, f.deadline())
+		k.deadline.delay(f.from.txn, &next, max(*at, f.deadline()))
 	}
 
 	if k.recovery.forked != nil {

@@ -105,6 +105,7 @@ func secretVersionKind() recordKind[entity.SecretVersion] {
 		material: secretMaterial(),
 		deadline: &deadline[entity.SecretVersion]{
 			at:         func(r *entity.SecretVersion) *int64 { return &r.DestroyAt },
+			request:    func(r *entity.SecretVersion) *keys.Destruction { return &r.Destruction },
 			index:      indexDestruction,
 			candidates: func(t *TenantView, _ int64) []*entity.SecretVersion { return listOf(t.NextSecretDestruction()) },
 		},

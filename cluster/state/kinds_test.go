@@ -42,6 +42,8 @@ var otherNumbers = []string{
 	// Past events.
 	"ActiveAt", "At", "BeganAt", "HeldAt", "LastProcess", "LastProtect", "LeftAt", "LegacyUsesSince", "MadeAt",
 	"OperatorEnded", "PrunedThrough", "SeenAt", "Since", "Until",
+	// The date that forcing restores, which must not be postponed.
+	"Due",
 	// Validity periods.
 	"ActivationAt", "DeactivationAt", "ExpiresAt", "From", "NotAfter", "NotBefore", "PreviousExpiresAt",
 	"EarlierKeysExpire", "ProcessStartAt", "ProtectStopAt", "SessionEnds", "To",

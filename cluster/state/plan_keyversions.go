@@ -109,6 +109,7 @@ func (p *planner) scheduleVersion(v *keys.Version) {
 	v.Reason = cmp.Or(v.Reason, restoredDestruction)
 	if then := p.backup.Tenant(v.Tenant).Version(v.ID); then != nil {
 		v.DestroyAt = max(v.DestroyAt, then.DestroyAt)
+		v.Destruction = then.Destruction
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/record/stamp"
 )
 
@@ -143,6 +144,7 @@ func (p *planner) takeObject(current, next, backup *entity.Secret) bool {
 		p.scheduleSecretVersion(&material)
 	} else {
 		material.DestroyAt = 0
+		material.Destruction = keys.Destruction{}
 	}
 
 	named := p.withFreeNames(next)

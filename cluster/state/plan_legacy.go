@@ -110,6 +110,7 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 		default:
 			next = *current
 			next.DestroyAt = max(backup.DestroyAt, p.deadline(current.Tenant))
+			next.Destruction = backup.Destruction
 			if p.change("", write{t, current, &next}) {
 				p.warn(&p.plan.Changed, t, current, "was deleted before the backup and is scheduled for destruction")
 			}

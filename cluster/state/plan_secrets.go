@@ -150,6 +150,7 @@ func (p *planner) scheduleSecretVersion(v *entity.SecretVersion) {
 	v.Reason = restoredDestruction
 	if then := movedSecretVersion(p.backup.txn, v); then != nil {
 		v.DestroyAt = max(v.DestroyAt, then.DestroyAt)
+		v.Destruction = then.Destruction
 	}
 }
 

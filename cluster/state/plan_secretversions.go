@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 func secretVersionPlan() restorePlan[entity.SecretVersion] {
@@ -54,6 +55,11 @@ func keepOfSecretVersion(next, current *entity.SecretVersion) {
 	next.Sealed = current.Sealed
 	if next.KMIP { // it changes with its object
 		next.DestroyAt = current.DestroyAt
+	}
+
+	scheduledInBoth := next.DestroyAt != 0 && next.Destruction != keys.Destruction{}
+	if next.KMIP && !scheduledInBoth {
+		next.Destruction = current.Destruction
 	}
 }
 

@@ -330,12 +330,37 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 
 	schedule := since4(txn) && c.Wait != 0
 	switch {
+	case m.Scheduled() && c.Force:
+		newStamp(txn)
+		return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) {
+			n.DestroyAt, n.Destruction = forceDestruction(m.DestroyAt, m.Destruction)
+		})
 	case m.Scheduled():
 		return rejection(fault.Conflict, "the imported master key is already scheduled for destruction")
 	case schedule && !validWait(c.At, c.Wait):
 		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
 
+	if !c.Force {
+		if out := checkLegacyUnused(txn, m, c, schedule); out.Refused != 0 {
+			return out
+		}
+	}
+
+	if schedule {
+		newStamp(txn) // the record has no stamps, but a restore must notice that a write was lost
+		return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) {
+			n.DestroyAt, n.Destruction = newDestruction(txn, userDestruction(c.Force), c.At+c.Wait)
+		})
+	}
+
+	dropLegacy(txn, c.Tenant, c.Master)
+	eraseLegacyMaster(txn, m, c.Tenant)
+	return accepted
+}
+
+// checkLegacyUnused rejects the destruction of an imported master key that was used within the waiting period.
+func checkLegacyUnused(txn *memdb.Txn, m *keys.LegacyMaster, c command.DestroyLegacy, schedule bool) command.Outcome {
 	since := first[entity.Cluster](txn, tableCluster, indexID, "").LegacyUsesSince
 	mayHaveUncountedUse := m.CreatedAt < since && since+c.Wait > c.At
 	if mayHaveUncountedUse {
@@ -352,14 +377,6 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 				"rewrap what they encrypted first")
 		}
 	}
-
-	if schedule {
-		newStamp(txn) // the record has no stamps, but a restore must notice that a write was lost
-		return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt = c.At + c.Wait })
-	}
-
-	dropLegacy(txn, c.Tenant, c.Master)
-	eraseLegacyMaster(txn, m, c.Tenant)
 	return accepted
 }
 
@@ -376,6 +393,7 @@ func eraseLegacyMaster(txn *memdb.Txn, m *keys.LegacyMaster, tenant string) {
 		n.Tenant = tenant
 		n.Wrapped = nil
 		n.DestroyAt = 0
+		n.Destruction = keys.Destruction{}
 	})
 
 	// A migration stored the key as an HSM object, which another import of the same key may share.

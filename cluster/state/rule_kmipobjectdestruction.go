@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 func destroyKMIPObject(txn *memdb.Txn, c command.DestroyKMIPObject) command.Outcome {
@@ -18,11 +19,13 @@ func destroyKMIPObject(txn *memdb.Txn, c command.DestroyKMIPObject) command.Outc
 		return kmipObjectInvalid
 	case c.Revision != 0 && c.Revision != s.KMIP.Revision:
 		return kmipObjectChanged
+	case s.KMIP.Destroyed() && !s.KMIP.Erased && c.Force:
+		return forceSecretDestruction(txn, secretVersionOf(txn, s.SecretRef, 1), c.Reason)
 	case s.KMIP.Destroyed():
 		return rejection(fault.KeyState, "the KMIP object is already destroyed")
 	}
 
-	scheduleErasure(txn, s, c.At, c.Wait, c.Reason)
+	scheduleErasure(txn, s, c.At, c.Wait, c.Reason, c.Force)
 	return accepted
 }
 
@@ -31,21 +34,26 @@ func destroyKMIPObjects(txn *memdb.Txn, c command.DestroyKMIPObjects) command.Ou
 		return kmipObjectInvalid
 	}
 
-	var live []*entity.Secret
+	tenant := (&View{txn: txn}).Tenant(c.Tenant)
+	var covered []*entity.Secret
 	for s := range scan[entity.Secret](txn, tableSecrets, indexID, entity.Span{}, c.Tenant, c.Store) {
-		if s.KMIP != nil && !s.KMIP.Destroyed() && s.CreatedAt <= c.CreatedThrough {
-			live = append(live, s)
-			if len(live) == command.MaxDestroyedObjects {
+		if c.Covers(tenant, s) {
+			covered = append(covered, s)
+			if len(covered) == command.MaxDestroyedObjects {
 				break
 			}
 		}
 	}
-	if len(live) == 0 {
+	if len(covered) == 0 {
 		return kmipObjectNotFound
 	}
 
-	for _, s := range live {
-		scheduleErasure(txn, s, c.At, c.Wait, c.Reason)
+	for _, s := range covered {
+		if s.KMIP.Destroyed() {
+			forceSecretDestruction(txn, secretVersionOf(txn, s.SecretRef, 1), c.Reason)
+		} else {
+			scheduleErasure(txn, s, c.At, c.Wait, c.Reason, c.Force)
+		}
 	}
 	return accepted
 }
@@ -55,12 +63,12 @@ func validObjectDestruction(txn *memdb.Txn, at, wait int64, reason string) bool 
 }
 
 // scheduleErasure destroys a live object. The destruction changes no quota count.
-func scheduleErasure(txn *memdb.Txn, s *entity.Secret, at, wait int64, reason string) {
+func scheduleErasure(txn *memdb.Txn, s *entity.Secret, at, wait int64, reason string, force bool) {
 	next := withObject(s, s.KMIP, at)
 	next.KMIP.DestroyedAt = at
 
 	v := *secretVersionOf(txn, s.SecretRef, 1)
-	v.DestroyAt = at + wait
+	v.DestroyAt, v.Destruction = newDestruction(txn, secretDestruction(force, reason), at+wait)
 	v.Reason = reason
 
 	put(txn, tableSecrets, next)
@@ -106,6 +114,7 @@ func recoverKMIPObject(txn *memdb.Txn, c command.RecoverKMIPObject) command.Outc
 	v := secretVersionOf(txn, s.SecretRef, 1)
 	return replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) {
 		n.DestroyAt = 0
+		n.Destruction = keys.Destruction{}
 		n.Reason = ""
 	})
 }

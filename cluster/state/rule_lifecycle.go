@@ -79,6 +79,11 @@ func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.
 		return rejection(fault.Malformed, "the reason is too long, or the time not valid")
 	case c.Delete:
 		return deletePrivateKey(txn, v, c)
+	case c.Force && !c.Cancel && v.DestroyAt != 0:
+		return replace(txn, tableVersions, v, func(n *keys.Version) {
+			n.DestroyAt, n.Destruction = forceDestruction(v.DestroyAt, v.Destruction)
+			n.Reason = c.Reason
+		})
 	case c.Cancel == (v.DestroyAt == 0):
 		return rejection(fault.Conflict, "the destruction of the version is already as asked")
 	case !v.State.MayBecome(keys.Destroyed):
@@ -87,9 +92,10 @@ func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.
 
 	next := *v
 	next.DestroyAt = 0
+	next.Destruction = keys.Destruction{}
 	next.Reason = c.Reason
 	if !c.Cancel {
-		next.DestroyAt = c.At + c.Wait
+		next.DestroyAt, next.Destruction = newDestruction(txn, userDestruction(c.Force), c.At+c.Wait)
 	} else {
 		undeleteTransitKey(txn, v)
 		undeletePrivateKey(txn, &next)

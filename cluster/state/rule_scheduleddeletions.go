@@ -27,7 +27,10 @@ func cancelLegacyDestruction(txn *memdb.Txn, c command.CancelLegacyDestruction) 
 		return out
 	}
 
-	return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) { n.DestroyAt = 0 })
+	return replace(txn, tableMasters, m, func(n *keys.LegacyMaster) {
+		n.DestroyAt = 0
+		n.Destruction = keys.Destruction{}
+	})
 }
 
 func shredLegacy(txn *memdb.Txn, c command.ShredLegacy) command.Outcome {
@@ -59,6 +62,8 @@ func postponeDeletions(txn *memdb.Txn, c command.PostponeDeletions) command.Outc
 type deadline[R any] struct {
 	// at returns the field with the time of the destruction, in Unix milliseconds. It is 0 if none is scheduled.
 	at func(*R) *int64
+	// request, if not nil, returns the field that describes the destruction.
+	request func(*R) *keys.Destruction
 	// index names an index that has at least the scheduled records of all tenants.
 	index string
 	// order, if not nil, replaces the order of the index when records are postponed. Their stamps depend on it.
@@ -87,7 +92,7 @@ func (k *recordKind[R]) postpone(txn *memdb.Txn, c command.PostponeDeletions) {
 
 	for _, r := range scheduled {
 		if k.deadline.isDue(r, c.Until) {
-			replace(txn, k.name, r, func(n *R) { *k.deadline.at(n) += c.By })
+			replace(txn, k.name, r, func(n *R) { k.deadline.delay(txn, n, *k.deadline.at(r)+c.By) })
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 // maxShreddedSecrets is the number of versions that one ShredSecrets command erases.
@@ -48,9 +49,11 @@ func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestructi
 	for _, v := range secretVersionsNumbered(txn, c.Secret, c.Versions) {
 		if v.DestroyAt == 0 {
 			replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) {
-				n.DestroyAt = c.At + c.Wait
+				n.DestroyAt, n.Destruction = newDestruction(txn, secretDestruction(c.Force, c.Reason), c.At+c.Wait)
 				n.Reason = c.Reason
 			})
+		} else if c.Force {
+			forceSecretDestruction(txn, v, c.Reason)
 		}
 	}
 
@@ -65,6 +68,14 @@ func scheduleSecretDestruction(txn *memdb.Txn, c command.ScheduleSecretDestructi
 
 	forgoVersions(txn, c.Secret, c.Versions)
 	return accepted
+}
+
+// forceSecretDestruction forces the scheduled destruction of a secret version, or of a KMIP object's material.
+func forceSecretDestruction(txn *memdb.Txn, v *entity.SecretVersion, reason string) command.Outcome {
+	return replace(txn, tableSecretVersions, v, func(n *entity.SecretVersion) {
+		n.DestroyAt, n.Destruction = forceDestruction(v.DestroyAt, v.Destruction)
+		n.Reason = reason
+	})
 }
 
 // predatesSecret reports whether a destruction was requested before protocol version 5, and a secret that was created
@@ -85,6 +96,7 @@ func cancelSecretDestruction(txn *memdb.Txn, s *entity.Secret, numbers []uint32)
 		if v.DestroyAt != 0 || recoveredByNumber {
 			kept := *v
 			kept.DestroyAt = 0
+			kept.Destruction = keys.Destruction{}
 			kept.Reason = ""
 			kept.Pruned = false
 			kept.Recovered = overwritten

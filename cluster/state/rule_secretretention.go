@@ -4,6 +4,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 const (
@@ -60,7 +61,8 @@ func displacedVersions(txn *memdb.Txn, s *entity.Secret, c command.PutSecret, li
 		next := *v
 		next.Pruned = true
 		if v.DestroyAt == 0 {
-			next.DestroyAt = max(c.ErasePrunedAt, c.Version.CreatedAt+settings.DestructionDelay())
+			due := max(c.ErasePrunedAt, c.Version.CreatedAt+settings.DestructionDelay())
+			next.DestroyAt, next.Destruction = newDestruction(txn, keys.ClientDestruction, due)
 		}
 		displaced = append(displaced, &next)
 	}

@@ -199,7 +199,7 @@ func deletePrivateKey(txn *memdb.Txn, v *keys.Version, c command.ScheduleDestruc
 				n.DeactivatedAt = c.At
 				n.Deleted = true
 			}
-			n.DestroyAt = c.At + c.Wait
+			n.DestroyAt, n.Destruction = newDestruction(txn, keys.ClientDestruction, c.At+c.Wait)
 			n.Reason = cmp.Or(n.Reason, c.Reason)
 		})
 	}

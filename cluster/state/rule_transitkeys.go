@@ -17,9 +17,6 @@ var (
 	transitKeyDeleted  = rejection(fault.KeyState, "the transit key was deleted; cancel the destruction of its versions first")
 )
 
-// transitDeletionReason is the Reason of the versions of a deleted transit key.
-const transitDeletionReason = "the transit key was deleted"
-
 func createTransitKey(txn *memdb.Txn, c command.CreateTransitKey) command.Outcome {
 	ctx := c.Context
 	if !wellFormedTransitKey(txn, c) {
@@ -382,8 +379,8 @@ func deleteTransitKey(txn *memdb.Txn, c command.DeleteTransitKey) command.Outcom
 			if !n.State.MayBecome(keys.Destroyed) {
 				endUse(n, c.At)
 			}
-			n.DestroyAt = c.At + c.Wait
-			n.Reason = cmp.Or(n.Reason, transitDeletionReason)
+			n.DestroyAt, n.Destruction = newDestruction(txn, keys.ClientDestruction, c.At+c.Wait)
+			n.Reason = cmp.Or(n.Reason, keys.ReasonTransitDeleted)
 		})
 	}
 
@@ -409,8 +406,8 @@ func trimTransitKey(txn *memdb.Txn, ctx *entity.Context, o *keys.NamedKey, c com
 
 	for _, v := range list {
 		replace(txn, tableVersions, v, func(n *keys.Version) {
-			n.DestroyAt = c.At + c.Wait
-			n.Reason = cmp.Or(n.Reason, "the transit key was trimmed")
+			n.DestroyAt, n.Destruction = newDestruction(txn, keys.ClientDestruction, c.At+c.Wait)
+			n.Reason = cmp.Or(n.Reason, keys.ReasonTransitTrimmed)
 		})
 	}
 	return accepted

@@ -172,6 +172,8 @@ type DestroyLegacy struct {
 	At     int64  `cbor:"3,keyasint"`
 	Wait   int64  `cbor:"4,keyasint"` // milliseconds
 	Reason string `cbor:"5,keyasint"`
+	// Force is as in ScheduleDestruction, and also skips the check for recent use.
+	Force bool `cbor:"6,keyasint,omitempty" since:"9"`
 }
 
 // Approval implements Approvable.

@@ -472,6 +472,20 @@ var extendedExamples = map[string]Command{
 	}},
 	"SetVersionState-resume":     SetVersionState{Tenant: tenantID, Key: "key_web_1", State: keys.Deactivated, At: 1760000000181, Reason: "fixed", Resume: true},
 	"ScheduleDestruction-delete": ScheduleDestruction{Tenant: tenantID, Key: "key_web_1", At: 1760000000182, Wait: 1, Cancel: true, Reason: "unused", Delete: true},
+	"ScheduleDestruction-forced": ScheduleDestruction{
+		Tenant: tenantID, Key: "key_web_1", At: 1760000000182, Wait: 1, Cancel: true, Reason: "exposed", Delete: true, Force: true,
+	},
+	"DestroyLegacy-forced": DestroyLegacy{Tenant: tenantID, Master: 2, At: 1760000000009, Wait: 1, Reason: "exposed", Force: true},
+	"ScheduleSecretDestruction-forced": ScheduleSecretDestruction{
+		Secret: secretRef, Versions: []uint32{1}, Newest: 2, At: 1760000000097, Wait: 1, Cancel: true, Reason: "exposed",
+		SecretCreatedAt: 1760000000096, Force: true,
+	},
+	"DestroyKMIPObject-forced": DestroyKMIPObject{
+		Secret: secretRef, Revision: 2, At: 1760000000121, Wait: 1, Reason: "exposed", Force: true,
+	},
+	"DestroyKMIPObjects-forced": DestroyKMIPObjects{
+		Tenant: tenantID, Store: "secret", CreatedThrough: 1760000000123, At: 1760000000124, Wait: 1, Reason: "exposed", Force: true,
+	},
 	"CreateKey-signing": CreateKey{
 		NamedKey: keys.NamedKey{CreatedBy: applicationID},
 		Version: keys.Version{Certified: true, Withdrawn: true, Deleted: true, Objects: &keys.VersionObjects{

@@ -5,6 +5,7 @@ import (
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 // CauseNameTaken is the Outcome.Cause of a write that gives a KMIP object the name of another one.
@@ -55,6 +56,8 @@ type DestroyKMIPObject struct {
 	At       int64            `cbor:"3,keyasint"`
 	Wait     int64            `cbor:"4,keyasint,omitempty"`
 	Reason   string           `cbor:"5,keyasint,omitempty"`
+	// Force is as in ScheduleDestruction.
+	Force bool `cbor:"6,keyasint,omitempty" since:"9"`
 }
 
 // Approval implements Approvable.
@@ -99,6 +102,28 @@ type DestroyKMIPObjects struct {
 	At             int64  `cbor:"4,keyasint"`
 	Wait           int64  `cbor:"5,keyasint,omitempty"`
 	Reason         string `cbor:"6,keyasint,omitempty"`
+	// Force is as in ScheduleDestruction. The command then also covers the objects that await their erasure.
+	Force bool `cbor:"7,keyasint,omitempty" since:"9"`
+}
+
+// SecretVersionIndex looks up the secret versions of a tenant.
+type SecretVersionIndex interface {
+	SecretVersion(store, path string, number uint32) *entity.SecretVersion
+}
+
+// Covers reports whether the command changes a record of its store, apart from the limit on their number.
+func (c DestroyKMIPObjects) Covers(index SecretVersionIndex, s *entity.Secret) bool {
+	switch {
+	case s.KMIP == nil || s.CreatedAt > c.CreatedThrough:
+		return false
+	case !s.KMIP.Destroyed():
+		return true
+	case !c.Force:
+		return false
+	}
+
+	v := index.SecretVersion(s.Store, s.Path, 1)
+	return v != nil && v.Destruction != keys.Destruction{Kind: keys.ForcedDestruction, Due: v.DestroyAt}
 }
 
 // Approval implements Approvable.

@@ -32,6 +32,9 @@ type ScheduleDestruction struct {
 	// Delete deletes a private key object, whose version may be active. If the key has no other such object, its
 	// deactivated versions are scheduled too, because the key's creator could never free its quota otherwise.
 	Delete bool `cbor:"7,keyasint,omitempty" since:"6"`
+	// Force makes the destruction a keys.ForcedDestruction. If one is already scheduled, it gets its original date back, and
+	// At and Wait do not apply.
+	Force bool `cbor:"8,keyasint,omitempty" since:"9"`
 }
 
 // Approval implements Approvable.

@@ -89,6 +89,8 @@ type ScheduleSecretDestruction struct {
 	Reason   string           `cbor:"7,keyasint,omitempty"`
 	// SecretCreatedAt is as in PutSecret.
 	SecretCreatedAt int64 `cbor:"8,keyasint,omitempty" since:"5"`
+	// Force is as in ScheduleDestruction.
+	Force bool `cbor:"9,keyasint,omitempty" since:"9"`
 }
 
 // Approval implements Approvable.

@@ -40,17 +40,17 @@ var fields = []struct {
 	{entity.Secret{}, "Labels Origin.Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough Locks LocksDueAt FirstPath Erased Retention.MaxVersionsSet"},
 	{entity.KMIPObject{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
 		"AlwaysSensitive NeverExtractable Names.Index Names.Type Names.Shared"},
-	{entity.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP"},
+	{entity.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP Destruction.Due"},
 	{entity.Policy{}, "", "Tenant Name CreatedAt UpdatedAt"},
 	{entity.Approval{}, "Command", "ID Tenant Act Revision CreatedAt DecidedAt Decisions.At Decisions.Reason"},
 	{entity.AuditHold{}, "Reason", "ID Tenant Name At"},
 	{entity.Context{}, "", "Transit.CreatedBy Transit.Origin.MinEncryption Tenant Name Versions CreatedAt Revision EarlierKeysExpire"},
 	{keys.NamedKey{}, "", "Tenant Name Versions CreatedAt"},
-	{keys.Version{}, "Salt Sealed Wrapped", "ID Tenant Context KeyName Number Bits CreatedAt DeactivatedAt Leased Hash " +
+	{keys.Version{}, "Salt Sealed Wrapped", "Destruction.Due ID Tenant Context KeyName Number Bits CreatedAt DeactivatedAt Leased Hash " +
 		"Generation Origin WithHMACKey Resealed Unsalted"},
 	{keys.Certificate{}, "", "ID Tenant CreatedAt KeySum SubjectSum"},
 	{keys.Import{}, "Sealed Wrapped", "ID Tenant Public Hash CreatedAt CreatedBy"},
-	{keys.LegacyMaster{}, "KCV Wrapped", "Number Tenant CreatedAt"},
+	{keys.LegacyMaster{}, "KCV Wrapped", "Number Tenant CreatedAt Destruction.Due"},
 	{keys.LegacyCount{}, "", "Tenant Context Master Algorithm SealedUnder"},
 	{keys.Deletion{}, "", "Label"},
 	{entity.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +

@@ -110,6 +110,7 @@ func keyVersion(v *keys.Version) *object {
 	set(o, "former_context", v.FormerContext)
 	o.mark("transit_format", v.TransitFormat)
 	o.time("destroy_at", v.DestroyAt)
+	o.mark("forced", v.DestructionKind() == keys.ForcedDestruction)
 	o.time("destroyed_at", v.DestroyedAt)
 	o.mark("certified", v.Certified)
 	o.mark("withdrawn", v.Withdrawn)
@@ -146,6 +147,7 @@ func legacyMaster(m *keys.LegacyMaster) *object {
 	o := newObject("imported-master-key", m.Tenant, strconv.FormatUint(uint64(m.Number), 10), "")
 	o.flag("destroyed", m.Destroyed())
 	o.time("destroy_at", m.DestroyAt)
+	o.mark("forced", m.DestructionKind() == keys.ForcedDestruction)
 	return o
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 func describeSecrets(record any) *object {
@@ -40,6 +41,7 @@ func describeSecrets(record any) *object {
 		o := newObject("secret-version", r.Tenant, r.Name(), fmt.Sprintf("v%d", r.Number))
 		o.time("deleted_at", r.DeletedAt)
 		o.time("destroy_at", r.DestroyAt)
+		o.mark("forced", r.DestructionKind() == keys.ForcedDestruction)
 		o.time("expires_at", r.ExpiresAt)
 		o.mark("pruned", r.Pruned)
 		o.mark("recovered", r.Recovered)

@@ -173,8 +173,19 @@ type SecretVersion struct {
 	Pruned    bool  `cbor:"51,keyasint,omitempty" since:"5"`
 	// Recovered means that a user has made an overwritten value of a KV version 1 store readable again.
 	Recovered bool `cbor:"52,keyasint,omitempty" since:"5"`
+	// Destruction describes the request that set DestroyAt. The state machine assigns it.
+	Destruction keys.Destruction `cbor:"53,keyasint,omitzero" since:"9"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
+}
+
+// DestructionKind returns the kind of the version's scheduled destruction. Before cluster protocol version 9, the reason
+// tells: users must give one, and applications and retention give none.
+func (v *SecretVersion) DestructionKind() keys.DestructionKind {
+	if v.Reason == "" {
+		return v.Destruction.KindOf(v.DestroyAt, keys.ClientDestruction)
+	}
+	return v.Destruction.KindOf(v.DestroyAt, keys.UserDestruction)
 }
 
 // CheckSecretPath returns an error that completes the sentence "the path ..." if a secret cannot have the path.

@@ -54,6 +54,8 @@ type LegacyMaster struct {
 	CreatedAt int64  `cbor:"5,keyasint"`
 	// DestroyAt is the scheduled destruction time, or 0. Scheduling requires cluster protocol version 4.
 	DestroyAt int64 `cbor:"6,keyasint,omitempty"`
+	// Destruction describes the request that set DestroyAt.
+	Destruction Destruction `cbor:"7,keyasint,omitzero" since:"9"`
 }
 
 // Scheduled reports whether the master key is scheduled for destruction. The key versions derived from it cannot be

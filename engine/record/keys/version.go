@@ -97,6 +97,8 @@ type Version struct {
 	// Unsalted means that this derivation was deterministic.
 	Resealed bool `cbor:"30,keyasint,omitempty" since:"8"`
 	Unsalted bool `cbor:"31,keyasint,omitempty" since:"8"`
+	// Destruction describes the request that set DestroyAt.
+	Destruction Destruction `cbor:"41,keyasint,omitzero" since:"9"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
@@ -189,6 +191,7 @@ func (v *Version) Allows(c Class, compromised bool) bool {
 func (v *Version) Destroy(at int64) *Version {
 	gone := *v
 	gone.State, gone.DestroyAt, gone.DestroyedAt = Destroyed, 0, at
+	gone.Destruction = Destruction{}
 	gone.Salt, gone.Sealed, gone.Wrapped = nil, nil, nil
 	return &gone
 }

@@ -275,7 +275,7 @@ func (s *Service) DeleteSigningObject(ctx context.Context, c *usecase.Call, obje
 		wait, err := s.deps.KeyVersions.DestroyWait(settings, nil)
 		return command.ScheduleDestruction{
 			Tenant: c.Tenant(), Key: o.Version.ID, At: s.deps.KeyVersions.WaitStart(wait), Wait: wait, Delete: true,
-			Reason: "deleted by application " + w.app.ID,
+			Reason: keys.ReasonDeletedBy + w.app.ID,
 		}, err
 	}
 	_, err := s.changeObject(ctx, c, rbac.DeleteSigningObject, object, (*viewer).findToDelete, build)
