@@ -11042,7 +11042,8 @@ components:
             properties:
               master: { type: integer, minimum: 1 }
               created_at: { type: string, format: date-time }
-              destroy_at: { type: string, format: date-time, description: "The scheduled destruction time, if any." }
+              destroy_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
+              destroy_delay: { type: string, description: "Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
               contexts:
                 type: array
                 items:
@@ -12255,7 +12256,8 @@ components:
         created_by: { type: string, description: "The ID of the application that wrote the version, or of the user who imported it." }
         created_at: { type: string, format: date-time }
         deleted_at: { type: string, format: date-time }
-        destroy_at: { type: string, format: date-time, description: When the version will be erased. }
+        destroy_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
+        destroy_delay: { type: string, description: "Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
         expires_at: { type: string, format: date-time, description: When the version is deleted automatically. }
         pruned: { type: boolean, description: "`max_versions` has scheduled the destruction." }
     ChangeSecretMetadataRequest:
@@ -12386,7 +12388,8 @@ components:
         revocation_message: { type: string }
         destroyed_at: { type: string, format: date-time }
         destruction_reason: { type: string, description: Absent if a client destroyed the object. }
-        erase_at: { type: string, format: date-time, description: A destroyed object can be recovered until this time. }
+        erase_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
+        erase_delay: { type: string, description: "Why erase_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
         erased: { type: boolean, description: The material and most attributes were erased permanently. }
         sensitive: { type: boolean, description: Clients cannot fetch the material. }
         not_extractable: { type: boolean, description: Clients cannot fetch the material. }
@@ -13794,7 +13797,8 @@ components:
         imported: { type: boolean }
         created_at: { type: string, format: date-time }
         deactivated_at: { type: string, format: date-time }
-        destroy_at: { type: string, format: date-time, description: The scheduled destruction time. The version cannot be used in the meantime. }
+        destroy_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
+        destroy_delay: { type: string, description: "Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
         destroyed_at: { type: string, format: date-time }
         reason: { type: string, description: The reason for the current state. }
         protected: { type: integer, minimum: 0, description: "The number of operations that protected data, such as encrypting or signing, across all nodes. All usage counts and times are reported with a delay." }
@@ -13828,7 +13832,8 @@ components:
         imported: { type: boolean }
         created_at: { type: string, format: date-time }
         deactivated_at: { type: string, format: date-time }
-        destroy_at: { type: string, format: date-time, description: The scheduled destruction time. The version cannot be used in the meantime. }
+        destroy_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
+        destroy_delay: { type: string, description: "Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
         destroyed_at: { type: string, format: date-time }
         reason: { type: string, description: The reason for the current state. }
         protected: { type: integer, minimum: 0, description: "The number of operations that protected data, such as encrypting or signing, across all nodes. All usage counts and times are reported with a delay." }
@@ -14026,6 +14031,8 @@ components:
         pending: { type: integer, minimum: 0, description: "The number of items that are due, including the delayed ones." }
         delayed: { type: integer, minimum: 0, description: The number of items that wait for a retry after a failure. }
         done: { type: integer, minimum: 0, description: The number of items that this leader has completed since the backlog was last empty. }
+        waiting: { type: integer, minimum: 0, description: "The number of items that are due, but are held back to prevent a loss." }
+        reason: { type: string, description: Why items are waiting. }
     ClusterMember:
       type: object
       additionalProperties: false

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/fips140"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/internal/policyeval"
@@ -19,6 +20,7 @@ import (
 	"cryptoserve/engine/service/confirmation"
 	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/service/hsmkeys"
 	"cryptoserve/engine/service/incidents"
 	"cryptoserve/engine/service/keyimport"
@@ -82,9 +84,10 @@ type Engine struct {
 
 	// These authorize nothing, so they stay out of a handler's reach. Each service gets only the methods that it
 	// declares, or the derive.Source of one purpose.
-	hsm     keyring.HSM
-	keyring *keyring.Service
-	keyUse  *keyuse.Service
+	hsm      keyring.HSM
+	keyring  *keyring.Service
+	keyUse   *keyuse.Service
+	erasures *erasure.Service
 }
 
 // New validates c, applies its defaults and creates the services, each after those that it uses.
@@ -131,11 +134,16 @@ func (e *Engine) addKeyManagement(base *usecase.Base, c *Config, fips *fipsgate.
 		Audit: e.Audit, Contexts: e.Contexts, FIPS: fips, KeyUse: e.keyUse, PolicyCache: rules,
 	})
 	e.NamedKeys = namedkeys.New(base, namedkeys.Deps{HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.keyring})
+	e.erasures = erasure.New(base, erasure.Deps{
+		Audit: e.Audit, BackupRisks: func() loss.Risks { return e.Backups.ErasureRisks() },
+	})
 	e.KeyVersions = keyversions.New(base, keyversions.Deps{
 		Keyring: e.keyring, NamedKeys: e.NamedKeys, MinDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
+		Erasures: e.erasures,
 	})
 	e.Imports = keyimport.New(base, keyimport.Deps{
 		FIPS: fips, Keyring: e.keyring, HSM: e.hsm, KeyVersions: e.KeyVersions, NamedKeys: e.NamedKeys,
+		Erasures: e.erasures,
 	})
 	e.Compliance = compliance.New(base, compliance.Deps{
 		HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.keyring, Nodes: e.Nodes, Policies: e.Policies, PolicyCache: rules,
@@ -162,7 +170,7 @@ func (e *Engine) addDataOperations(base *usecase.Base, fips *fipsgate.Gate) (err
 		HSMKeys: e.HSMKeys, KeyOps: e.KeyOps, Keyring: e.keyring, KeyUse: e.keyUse, KeyVersions: e.KeyVersions,
 		NamedKeys: e.NamedKeys,
 	})
-	storage := secrets.Config{Keyring: e.keyring, DestroyWait: e.KeyVersions.DestroyWait}
+	storage := secrets.Config{Keyring: e.keyring, DestroyWait: e.KeyVersions.DestroyWait, Erasures: e.erasures}
 	e.Secrets = secrets.New(base, storage)
 	e.KMIP = kmipobjects.New(base, kmipobjects.Config{
 		Config: storage, Random: e.hsm.Random, CheckFIPS: fips.Check, SlowWork: e.Admission.SlowWork,
@@ -206,7 +214,7 @@ func (e *Engine) addAdministration(base *usecase.Base, c *Config, fips *fipsgate
 	e.Periodic = periodic.New(base, periodic.Deps{
 		Authn: e.Authn, Backups: e.Backups, Contexts: e.Contexts, HSMKeys: e.HSMKeys, Imports: e.Imports,
 		Keyring: e.keyring, KeyUse: e.keyUse, NamedKeys: e.NamedKeys, Tenants: e.Tenants, Incidents: e.Incidents,
-		Settings: e.Settings,
+		Settings: e.Settings, Erasures: e.erasures,
 	})
 }
 

@@ -90,7 +90,7 @@ func (s *Server) listLegacyImports(x *exchange) error {
 		one := wire.LegacyImport{
 			Master: info.Master.Number, CreatedAt: formatUnixMilli(info.Master.CreatedAt),
 			Contexts:  make([]wire.LegacyContext, 0, len(info.Contexts)),
-			DestroyAt: formatOptionalTime(info.Master.DestroyAt),
+			DestroyAt: formatOptionalTime(info.Erasure.At), DestroyDelay: info.Erasure.Delays.String(),
 		}
 		for _, c := range info.Contexts {
 			one.Contexts = append(one.Contexts, wire.LegacyContext{

@@ -88,7 +88,8 @@ func wireKMIPObjectSummary(d kmipobjects.Details) wire.KMIPObject {
 		CreatedBy: d.CreatedBy, CreatedAt: formatOptionalTime(d.CreatedAt), UpdatedAt: formatOptionalTime(d.UpdatedAt),
 		ActivationAt: formatOptionalTime(d.ActivationAt), DeactivationAt: formatOptionalTime(d.DeactivationAt),
 		CompromisedAt: formatOptionalTime(d.CompromisedAt), RevocationMessage: d.RevocationMessage,
-		DestroyedAt: formatOptionalTime(d.DestroyedAt), DestructionReason: d.Reason, EraseAt: formatOptionalTime(d.EraseAt),
+		DestroyedAt: formatOptionalTime(d.DestroyedAt), DestructionReason: d.Reason,
+		EraseAt: formatOptionalTime(d.Erasure.At), EraseDelay: d.Erasure.Delays.String(),
 		Erased: d.Erased, Sensitive: d.Sensitive, NotExtractable: d.NotExtractable, ProcessStartAt: formatOptionalTime(d.ProcessStartAt),
 	}
 	for _, l := range d.Locks {

@@ -128,10 +128,10 @@ func wireVersion(info keyversions.VersionInfo) wire.Version {
 	return wire.Version{
 		KeyID: v.ID, Version: v.Number, Context: v.Context, Key: v.KeyName, State: v.State.String(), Active: info.Active,
 		Algorithm: string(v.Algorithm), Imported: v.Imported, CreatedAt: formatUnixMilli(v.CreatedAt),
-		DeactivatedAt: formatOptionalTime(v.DeactivatedAt), DestroyAt: formatOptionalTime(v.DestroyAt),
+		DeactivatedAt: formatOptionalTime(v.DeactivatedAt), DestroyAt: formatOptionalTime(info.Erasure.At),
 		DestroyedAt: formatOptionalTime(v.DestroyedAt), Reason: v.Reason, Protected: u.Protected,
 		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
 		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable, Storage: info.Record.Storage(),
-		Certified: info.Certified, Warning: info.Warning,
+		Certified: info.Certified, DestroyDelay: info.Erasure.Delays.String(), Warning: info.Warning,
 	}
 }

@@ -210,10 +210,13 @@ func wireSecretMetadata(m secrets.Metadata) wire.SecretMetadata {
 		case v.DeletedAt != 0:
 			state = "deleted"
 		}
+
+		erasure := m.ErasureOf(v)
 		out.Versions = append(out.Versions, wire.SecretVersion{
 			Version: v.Number, State: state, Bytes: v.Size, CreatedBy: v.CreatedBy,
 			CreatedAt: formatOptionalTime(v.CreatedAt), DeletedAt: formatOptionalTime(v.DeletedAt),
-			DestroyAt: formatOptionalTime(v.DestroyAt), ExpiresAt: formatOptionalTime(v.ExpiresAt), Pruned: v.Pruned,
+			DestroyAt: formatOptionalTime(erasure.At), DestroyDelay: erasure.Delays.String(),
+			ExpiresAt: formatOptionalTime(v.ExpiresAt), Pruned: v.Pruned,
 		})
 	}
 	return out

@@ -1186,8 +1186,11 @@ type LegacyImport struct {
 	// An RFC 3339 time.
 	CreatedAt string          `json:"created_at"`
 	Contexts  []LegacyContext `json:"contexts"`
-	// The scheduled destruction time, if any. An RFC 3339 time.
+	// When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime.
+	// An RFC 3339 time.
 	DestroyAt string `json:"destroy_at,omitempty"`
+	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
+	DestroyDelay string `json:"destroy_delay,omitempty"`
 }
 
 // LegacyContext is used in LegacyImport.Contexts.
@@ -2329,8 +2332,11 @@ type SecretVersion struct {
 	CreatedAt string `json:"created_at,omitempty"`
 	// An RFC 3339 time.
 	DeletedAt string `json:"deleted_at,omitempty"`
-	// When the version will be erased. An RFC 3339 time.
+	// When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime.
+	// An RFC 3339 time.
 	DestroyAt string `json:"destroy_at,omitempty"`
+	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
+	DestroyDelay string `json:"destroy_delay,omitempty"`
 	// When the version is deleted automatically. An RFC 3339 time.
 	ExpiresAt string `json:"expires_at,omitempty"`
 	// max_versions has scheduled the destruction.
@@ -2474,8 +2480,11 @@ type KMIPObject struct {
 	DestroyedAt string `json:"destroyed_at,omitempty"`
 	// Absent if a client destroyed the object.
 	DestructionReason string `json:"destruction_reason,omitempty"`
-	// A destroyed object can be recovered until this time. An RFC 3339 time.
+	// When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime.
+	// An RFC 3339 time.
 	EraseAt string `json:"erase_at,omitempty"`
+	// Why erase_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
+	EraseDelay string `json:"erase_delay,omitempty"`
 	// The material and most attributes were erased permanently.
 	Erased bool `json:"erased,omitzero"`
 	// Clients cannot fetch the material.
@@ -3793,8 +3802,11 @@ type Version struct {
 	CreatedAt string `json:"created_at"`
 	// An RFC 3339 time.
 	DeactivatedAt string `json:"deactivated_at,omitempty"`
-	// The scheduled destruction time. The version cannot be used in the meantime. An RFC 3339 time.
+	// When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime.
+	// An RFC 3339 time.
 	DestroyAt string `json:"destroy_at,omitempty"`
+	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
+	DestroyDelay string `json:"destroy_delay,omitempty"`
 	// An RFC 3339 time.
 	DestroyedAt string `json:"destroyed_at,omitempty"`
 	// The reason for the current state.
@@ -4114,6 +4126,10 @@ type Backlog struct {
 	Delayed int `json:"delayed"`
 	// The number of items that this leader has completed since the backlog was last empty.
 	Done int `json:"done"`
+	// The number of items that are due, but are held back to prevent a loss.
+	Waiting int `json:"waiting,omitempty"`
+	// Why items are waiting.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Backups is the response of GET /api/v1/backups.

@@ -73,6 +73,7 @@ func kmipObjectPage(v *request) (*page, error) {
 		{"Updated", date(o.UpdatedAt)}, {"Activation", date(o.ActivationAt)}, {"Deactivation", date(o.DeactivationAt)},
 		{"Compromised", date(o.CompromisedAt)}, {"Revocation message", text(clientText(o.RevocationMessage))},
 		{"Destroyed", date(o.DestroyedAt)}, {"Reason", text(o.DestructionReason)}, {"Recoverable until", date(o.EraseAt)},
+		{"Erasure delayed because", text(o.EraseDelay)},
 		{"Restrictions", listCell(o.ExportRestrictions(), "")},
 		{"Process start", date(o.ProcessStartAt)},
 	}

@@ -56,7 +56,8 @@ func addLegacyImports(v *request, p *page) error {
 			offered = "keep-legacy"
 		}
 		t.Rows = append(t.Rows, []cell{
-			text(number), timeCell(l.CreatedAt), listCell(contexts, "none"), countCell(opened), timeCell(l.DestroyAt),
+			text(number), timeCell(l.CreatedAt), listCell(contexts, "none"), countCell(opened),
+			erasureCell(l.DestroyAt, l.DestroyDelay),
 			{Buttons: v.buttons(number, offered)},
 		})
 	}

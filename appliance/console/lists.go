@@ -207,7 +207,8 @@ func kmipObjectsPage(v *request) (*page, error) {
 	err := fillTable(v, t, list, func(o *wire.KMIPObject) []cell {
 		return []cell{
 			{Text: o.ID, URL: kmipObjectURL(o.ID), Note: shortNames(o.Names)}, {Text: o.Store, URL: kmipStoreURL(o.Store)},
-			{Text: o.Type, Note: o.AlgorithmAndBits()}, kmipStateCell(o), timeCell(o.CreatedAt), timeCell(o.EraseAt),
+			{Text: o.Type, Note: o.AlgorithmAndBits()}, kmipStateCell(o), timeCell(o.CreatedAt),
+			erasureCell(o.EraseAt, o.EraseDelay),
 		}
 	})
 	f := v.nameFilter("objects")

@@ -168,11 +168,12 @@ func backlogSections(backlog []wire.Backlog) []section {
 	if len(backlog) == 0 {
 		return nil
 	}
-	t := &table{Columns: []string{"Task", "Progress", "Done", "Pending", "Awaiting retry"}}
+	t := &table{Columns: []string{"Task", "Progress", "Done", "Pending", "Awaiting retry", "Waiting"}}
 	for _, b := range backlog {
 		t.Rows = append(t.Rows, []cell{
-			text("Key " + b.Type), text(strconv.Itoa(100*b.Done/max(1, b.Done+b.Pending)) + "%"),
+			text("Key " + b.Type), text(strconv.Itoa(100*b.Done/max(1, b.Done+b.Pending+b.Waiting)) + "%"),
 			text(strconv.Itoa(b.Done)), text(strconv.Itoa(b.Pending)), text(strconv.Itoa(b.Delayed)),
+			{Text: strconv.Itoa(b.Waiting), Note: b.Reason},
 		})
 	}
 	return []section{{Title: "Background work", Table: t}}

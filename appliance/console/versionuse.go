@@ -55,8 +55,9 @@ func neededVersionSections(v *request) []section {
 	}
 	if len(t.Rows) > 0 {
 		s.Table = t
-		s.Alerts = append(s.Alerts, alert{Level: "bad", Lines: []string{"Any data that still needs these versions " +
-			"becomes unrecoverable unless an administrator cancels their destruction. A minimum version may block them too."}})
+		s.Alerts = append(s.Alerts, alert{Level: "bad", Lines: []string{"These callers cannot read their data until an " +
+			"administrator cancels the destruction and lowers any minimum version. Each attempt postpones the erasure to 30 " +
+			"days later, unless the destruction was forced or a client deleted the key."}})
 	}
 	if len(s.Alerts) == 0 {
 		return nil

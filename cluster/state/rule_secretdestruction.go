@@ -10,9 +10,6 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// maxShreddedSecrets is the number of versions that one ShredSecrets command erases.
-const maxShreddedSecrets = 1000
-
 var noSecretDestruction = rejection(fault.Conflict, "no such secret version is scheduled for destruction")
 
 // destructionKey is the index key that orders a tenant's secret versions by the time of their scheduled destruction.
@@ -116,25 +113,50 @@ func cancelSecretDestruction(txn *memdb.Txn, s *entity.Secret, numbers []uint32)
 }
 
 func shredSecrets(txn *memdb.Txn, c command.ShredSecrets) command.Outcome {
+	if len(c.Versions) > 0 {
+		return shredNamedSecrets(txn, c)
+	}
 	if nextSecretDue(txn, c.Tenant, c.At) == nil {
 		return noSecretDestruction
 	}
 
-	for range maxShreddedSecrets {
+	for range command.MaxShreddedSecrets {
 		v := nextSecretDue(txn, c.Tenant, c.At)
 		if v == nil {
 			break
 		}
-
-		drop(txn, tableSecretVersions, v)
-		if v.KMIP {
-			buryKMIPObject(txn, secretOf(txn, v.SecretRef))
-		} else {
-			recordErasure(txn, v)
-			trimRemovedSecret(txn, v.SecretRef)
-		}
+		eraseSecretVersion(txn, v)
 	}
 	return accepted
+}
+
+// shredNamedSecrets skips the versions that are gone or not due, so that a cancellation does not delay the others.
+func shredNamedSecrets(txn *memdb.Txn, c command.ShredSecrets) command.Outcome {
+	if len(c.Versions) > command.MaxShreddedSecrets {
+		return secretInvalid
+	}
+
+	out := noSecretDestruction
+	for _, id := range c.Versions {
+		ref, number := entity.ParseSecretVersionID(c.Tenant, id)
+		v := secretVersionOf(txn, ref, number)
+		if v != nil && v.DestroyAt != 0 && v.DestroyAt <= c.At {
+			eraseSecretVersion(txn, v)
+			out = accepted
+		}
+	}
+	return out
+}
+
+func eraseSecretVersion(txn *memdb.Txn, v *entity.SecretVersion) {
+	drop(txn, tableSecretVersions, v)
+	if v.KMIP {
+		buryKMIPObject(txn, secretOf(txn, v.SecretRef))
+		return
+	}
+
+	recordErasure(txn, v)
+	trimRemovedSecret(txn, v.SecretRef)
 }
 
 // recordErasure adds a version to its secret's erased numbers, if the secret keeps them.

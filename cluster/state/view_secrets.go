@@ -59,6 +59,18 @@ func (t *TenantView) NextSecretDestruction() *entity.SecretVersion {
 	return nextSecretDue(t.view.txn, t.id, math.MaxInt64)
 }
 
+// SecretVersionsDueBy iterates over the secret versions whose waiting periods end at or before the given time, in Unix
+// milliseconds, earliest first.
+func (t *TenantView) SecretVersionsDueBy(at int64) iter.Seq[*entity.SecretVersion] {
+	return func(yield func(*entity.SecretVersion) bool) {
+		for v := range scanTenant[entity.SecretVersion](t.view.txn, tableSecretVersions, indexDestruction, t.id) {
+			if v.DestroyAt > at || !yield(v) {
+				return
+			}
+		}
+	}
+}
+
 // hasSecretStores reports whether the tenant has a secret store.
 func (t *TenantView) hasSecretStores() bool {
 	return first[entity.SecretStore](t.view.txn, tableSecretStores, indexID+"_prefix", t.id) != nil

@@ -259,6 +259,8 @@ type TenantSecrets interface {
 	SecretVersions(store, path string) []*entity.SecretVersion // oldest first
 	// SecretVersionsOf is like SecretVersions, but reads lazily.
 	SecretVersionsOf(store, path string) iter.Seq[*entity.SecretVersion]
+	// SecretVersionsDueBy iterates over the versions whose waiting periods end by the given time, earliest first.
+	SecretVersionsDueBy(at int64) iter.Seq[*entity.SecretVersion]
 	// SecretVersionsIn iterates over the versions in a store, or in all stores if the name is empty.
 	SecretVersionsIn(store string) iter.Seq[*entity.SecretVersion]
 	// ImportDeleted reports whether an imported secret, or transit key if store is empty, was deleted under a name.

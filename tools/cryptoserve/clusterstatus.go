@@ -125,6 +125,12 @@ func backlogView(backlog []wire.Backlog) table {
 	for _, b := range backlog {
 		view = append(view, []any{b.Type, b.Done, b.Pending, b.Delayed})
 	}
+
+	for _, b := range backlog {
+		if b.Waiting > 0 {
+			view = append(view, nil, []any{fmt.Sprintf("%s: %d waiting, because %s", b.Type, b.Waiting, b.Reason)})
+		}
+	}
 	return view
 }
 

@@ -411,7 +411,9 @@ report usage once a minute.`,
 			Example: "  cryptoserve legacy list",
 			RunE: printResult(a, (*client.Client).LegacyImports, func(list []wire.LegacyImport) table {
 				view := table{{"MASTER", "CONTEXT", "KEYS", "HYBRID KEYS", "DECRYPTED", "LAST USED", "DESTROY AT"}}
+				var notes table
 				for _, one := range list {
+					notes = append(notes, delayNote(fmt.Sprint("master key ", one.Master), one.DestroyDelay)...)
 					if len(one.Contexts) == 0 {
 						view = append(view, []any{one.Master, "-", 0, 0, 0, "never", one.DestroyAt})
 					}
@@ -421,7 +423,7 @@ report usage once a minute.`,
 						})
 					}
 				}
-				return view
+				return append(view, notes...)
 			}),
 		},
 		a.legacyDestroyCommand(),

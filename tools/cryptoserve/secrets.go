@@ -230,13 +230,16 @@ func secretView(m wire.SecretMetadata) table {
 	if len(m.Versions) > 0 {
 		view = append(view, []any{}, []any{"VERSION", "STATE", "BYTES", "CREATED", "CREATED BY", "DESTROY AT"})
 	}
+
+	var notes table
 	for _, v := range m.Versions {
+		notes = append(notes, delayNote(fmt.Sprint("version ", v.Version), v.DestroyDelay)...)
 		if v.Pruned {
 			v.State += " (pruned)"
 		}
 		view = append(view, []any{v.Version, v.State, v.Bytes, v.CreatedAt, v.CreatedBy, v.DestroyAt})
 	}
-	return view
+	return append(view, notes...)
 }
 
 func (a *app) secretSetCommand() *cobra.Command {

@@ -187,7 +187,7 @@ func versionsView(list []wire.Version) table {
 			state += ", certified"
 		}
 		if v.DestroyAt != "" {
-			state += ", destroy at " + v.DestroyAt
+			state += ", destroy at " + erasureDate(v.DestroyAt, v.DestroyDelay)
 		}
 		view = append(view, []any{
 			v.KeyID, v.Version, cmp.Or(v.Key, "-"), state, v.Protected, v.Processed,
@@ -204,7 +204,7 @@ func versionView(v wire.Version) table {
 		{"destroyed", v.DestroyedAt}, {"reason", v.Reason}, {"protected", v.Protected}, {"processed", v.Processed},
 		{"last used", max(v.LastProtectedAt, v.LastProcessedAt)}, {"shreddable", v.Shreddable}, {"storage", v.Storage},
 		{"certified", v.Certified},
-	}
+	}.addIfSet("delayed because", v.DestroyDelay)
 }
 
 // changeVersionCommand returns a command that changes the state of one key version. For a destructive change, the "act"

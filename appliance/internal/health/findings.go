@@ -186,10 +186,20 @@ func UntrustedClock(r clock.Reading) *nodes.Problem {
 // DescribeBacklog returns a sentence to append to the status summary, or "" if no background work is pending. The
 // summary needs no login, so it gives only totals.
 func DescribeBacklog(backlog []nodes.Backlog) string {
-	pending, delayed := 0, 0
+	pending, delayed, waiting := 0, 0, 0
 	for _, b := range backlog {
 		pending, delayed = pending+b.Pending, delayed+b.Delayed
+		waiting += b.Waiting
 	}
+
+	if waiting == 0 {
+		return describePending(pending, delayed)
+	}
+	return describePending(pending, delayed) +
+		fmt.Sprintf(" Tasks that wait to prevent a loss: %d; 'cryptoserve cluster status' says why.", waiting)
+}
+
+func describePending(pending, delayed int) string {
 	switch {
 	case pending == 0:
 		return ""

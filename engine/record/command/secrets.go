@@ -119,8 +119,13 @@ func (c ScheduleSecretDestruction) StartingAt(at int64) Command {
 	return c
 }
 
-// ShredSecrets erases up to 1,000 of a tenant's secret versions whose destruction is due at the given time.
+// MaxShreddedSecrets is the number of versions that one ShredSecrets command erases.
+const MaxShreddedSecrets = 1000
+
+// ShredSecrets erases a tenant's secret versions whose destruction is due at the given time, earliest first.
 type ShredSecrets struct {
 	Tenant string `cbor:"1,keyasint"`
 	At     int64  `cbor:"2,keyasint"`
+	// Versions, if not empty, limits the command to the versions with these IDs; see entity.SecretVersion.ID.
+	Versions []string `cbor:"3,keyasint,omitempty" since:"9"`
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"cryptoserve/engine/access/rbac"
@@ -12,6 +13,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/usecase"
 )
@@ -21,6 +23,7 @@ import (
 type LegacyInfo struct {
 	Master   *keys.LegacyMaster
 	Contexts []LegacyContext // sorted by name
+	Erasure  erasure.Date    // of a scheduled destruction
 }
 
 // LegacyContext reports how many of a context's keys were imported from upstream CryptoServe, and how much they are
@@ -33,9 +36,18 @@ type LegacyContext struct {
 }
 
 // Legacies lists the imported master keys of the caller's tenant, sorted by number.
-func (s *Service) Legacies(_ context.Context, c *usecase.Call) ([]LegacyInfo, error) {
+func (s *Service) Legacies(ctx context.Context, c *usecase.Call) ([]LegacyInfo, error) {
 	return usecase.Read(s.base, c, rbac.ListVersions, "", func() ([]LegacyInfo, error) {
-		return s.listLegacyMasters(s.store.View().Tenant(c.Subject.Tenant)), nil
+		tenant := s.store.View().Tenant(c.Subject.Tenant)
+		dateOf := erasure.ForList(ctx, s.erasures, func(*keys.LegacyMaster) iter.Seq[*keys.LegacyMaster] {
+			return slices.Values(tenant.LegacyMasters())
+		})
+
+		list := s.listLegacyMasters(tenant)
+		for i := range list {
+			list[i].Erasure = dateOf(list[i].Master)
+		}
+		return list, nil
 	})
 }
 

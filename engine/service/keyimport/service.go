@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/service/namedkeys"
 	"cryptoserve/engine/usecase"
@@ -40,6 +41,7 @@ type HSM interface {
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
+	Erasures    *erasure.Service
 	FIPS        *fipsgate.Gate
 	Keyring     Keyring
 	HSM         HSM
@@ -54,6 +56,7 @@ type Service struct {
 	log         *slog.Logger
 	now         func() time.Time
 	admission   *usecase.Admission
+	erasures    *erasure.Service
 	hsm         HSM
 	fips        *fipsgate.Gate
 	keyring     Keyring
@@ -70,6 +73,6 @@ func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, admission: usecase.NewAdmission(base),
 		hsm: d.HSM, fips: d.FIPS, keyring: d.Keyring, keyVersions: d.KeyVersions, namedKeys: d.NamedKeys,
-		droppedLegacy: map[uint32]bool{},
+		droppedLegacy: map[uint32]bool{}, erasures: d.Erasures,
 	}
 }

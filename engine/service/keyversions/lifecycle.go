@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/usecase"
 )
 
@@ -27,6 +28,8 @@ type VersionInfo struct {
 	// Usage holds the cluster-wide counts from the replicated state, plus the counts that this node has not committed
 	// yet.
 	Usage keys.Usage
+	// Erasure is the date that results from a scheduled destruction.
+	Erasure erasure.Date
 	// Warning reports the message keys of a replaced or blocked version, or that the minimum version still blocks it.
 	Warning string
 }
@@ -77,7 +80,7 @@ func (s *Service) changeVersion(
 		return VersionInfo{}, err
 	}
 
-	info, err := s.reloadVersion(c.Subject.Tenant, keyID)
+	info, err := s.reloadVersion(ctx, c.Subject.Tenant, keyID)
 	switch {
 	case err != nil:
 	case !info.Record.Allows(keys.Process, false):
@@ -100,7 +103,7 @@ func (s *Service) messageKeyWarning(v *keys.Version) string {
 
 // reloadVersion returns a key version after an update. If the new state does not allow caching, it also evicts the key
 // from this node's caches.
-func (s *Service) reloadVersion(tenantID, keyID string) (VersionInfo, error) {
+func (s *Service) reloadVersion(ctx context.Context, tenantID, keyID string) (VersionInfo, error) {
 	tenant := s.store.View().Tenant(tenantID)
 	v := tenant.Version(keyID)
 	if v == nil || !keyring.MayCache(v) {
@@ -109,7 +112,7 @@ func (s *Service) reloadVersion(tenantID, keyID string) (VersionInfo, error) {
 	if v == nil {
 		return VersionInfo{}, errNoVersion
 	}
-	return s.versionInfo(tenant, v), nil
+	return s.datedInfo(ctx, tenant, v), nil
 }
 
 // ErrNoReason is the error for a request that lacks a required reason.
@@ -247,7 +250,7 @@ func (s *Service) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, re
 	}
 
 	if out.Approval == nil {
-		out.Version, err = s.reloadVersion(c.Subject.Tenant, keyID)
+		out.Version, err = s.reloadVersion(ctx, c.Subject.Tenant, keyID)
 	}
 	return out, err
 }

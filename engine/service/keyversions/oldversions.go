@@ -13,16 +13,17 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/usecase"
 )
 
 // KeyUsage lists old key versions that are still in use: those that have decrypted or verified data since a rotation
 // replaced them. Versions are grouped by context and named key, newest first. If the "name" argument is not empty, only
 // the context with that name is included.
-func (s *Service) KeyUsage(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
+func (s *Service) KeyUsage(ctx context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.KeyUsage)
 	r.Context = name
-	list, err := s.listOldVersionsInUse(c, name, part)
+	list, err := s.listOldVersionsInUse(ctx, c, name, part)
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
@@ -30,7 +31,7 @@ func (s *Service) KeyUsage(_ context.Context, c *usecase.Call, name string, part
 }
 
 func (s *Service) listOldVersionsInUse(
-	c *usecase.Call, name string, part usecase.Range,
+	ctx context.Context, c *usecase.Call, name string, part usecase.Range,
 ) (usecase.List[VersionInfo], error) {
 	if _, err := s.base.AuthorizeUser(c, rbac.KeyUsage); err != nil {
 		return nil, err
@@ -49,6 +50,7 @@ func (s *Service) listOldVersionsInUse(
 		}
 	}
 	return func(yield func(string, VersionInfo) bool) {
+		dateOf := s.listDates(ctx, tenant)
 		var candidates map[usageCursor]bool
 		if name == "" {
 			candidates = keysWithOldVersions(tenant)
@@ -57,7 +59,7 @@ func (s *Service) listOldVersionsInUse(
 			if name == "" && !candidates[at] || at.before(from) {
 				continue
 			}
-			for v := range s.oldVersionsInUse(tenant, at) {
+			for v := range s.oldVersionsInUse(tenant, at, dateOf) {
 				at.number = v.Record.Number
 				if (at.sameKey(from) && at.number >= from.number) || yield(at.String(), v) {
 					continue
@@ -70,7 +72,9 @@ func (s *Service) listOldVersionsInUse(
 
 // oldVersionsInUse iterates over the versions of one key that have decrypted or verified data since a rotation replaced
 // them, or that still sign.
-func (s *Service) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) iter.Seq[VersionInfo] {
+func (s *Service) oldVersionsInUse(
+	tenant usecase.TenantView, at usageCursor, dateOf func(*keys.Version) erasure.Date,
+) iter.Seq[VersionInfo] {
 	return func(yield func(VersionInfo) bool) {
 		var newer *keys.Version
 		for v := range tenant.VersionsBelow(at.context, at.keyName, 0) {
@@ -80,7 +84,14 @@ func (s *Service) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) it
 				since = newer.CreatedAt // v was not deactivated: it was suspended or compromised
 			}
 			newer = v
-			if !info.Active && (info.Usage.LastProcess > since || v.KeepsSigning()) && !yield(info) {
+
+			inUse := info.Usage.LastProcess > since || v.KeepsSigning()
+			if info.Active || !inUse {
+				continue
+			}
+
+			info.Erasure = dateOf(v)
+			if !yield(info) {
 				return
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/service/namedkeys"
 	"cryptoserve/engine/usecase"
 )
@@ -18,6 +19,7 @@ type Keyring interface {
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
+	Erasures  *erasure.Service
 	Keyring   Keyring
 	NamedKeys *namedkeys.Service
 	// MinDestroyWait is the minimum waiting period before a destruction, in milliseconds. It may be 0.
@@ -29,6 +31,7 @@ type Service struct {
 	base           *usecase.Base
 	store          usecase.Store
 	now            func() time.Time
+	erasures       *erasure.Service
 	keyring        Keyring
 	namedKeys      *namedkeys.Service
 	minDestroyWait int64
@@ -38,6 +41,6 @@ type Service struct {
 func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
 		base: base, store: base.Store, now: base.Now, keyring: d.Keyring, namedKeys: d.NamedKeys,
-		minDestroyWait: d.MinDestroyWait,
+		minDestroyWait: d.MinDestroyWait, erasures: d.Erasures,
 	}
 }

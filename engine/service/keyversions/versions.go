@@ -16,10 +16,10 @@ import (
 )
 
 // ContextVersions lists the versions of a context key, newest first.
-func (s *Service) ContextVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
+func (s *Service) ContextVersions(ctx context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.ListVersions)
 	r.Context = name
-	list, err := s.versions(c, part, func(tenant usecase.TenantView) (context, keyName string, err error) {
+	list, err := s.versions(ctx, c, part, func(tenant usecase.TenantView) (context, keyName string, err error) {
 		if !entity.ValidContextName(name) {
 			return "", "", keyref.ErrContextName
 		}
@@ -35,10 +35,10 @@ func (s *Service) ContextVersions(_ context.Context, c *usecase.Call, name strin
 }
 
 // KeyVersions lists the versions of a named key, newest first.
-func (s *Service) KeyVersions(_ context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
+func (s *Service) KeyVersions(ctx context.Context, c *usecase.Call, name string, part usecase.Range) (usecase.List[VersionInfo], error) {
 	r := c.Begin(rbac.ListVersions)
 	r.Resource = name
-	list, err := s.versions(c, part, func(tenant usecase.TenantView) (context, keyName string, err error) {
+	list, err := s.versions(ctx, c, part, func(tenant usecase.TenantView) (context, keyName string, err error) {
 		if !keys.ValidName(name) {
 			return "", "", keyref.ErrKeyName
 		}
@@ -56,20 +56,21 @@ func (s *Service) KeyVersions(_ context.Context, c *usecase.Call, name string, p
 }
 
 // Version returns a version of a context key or named key by ID.
-func (s *Service) Version(_ context.Context, c *usecase.Call, keyID string) (VersionInfo, error) {
+func (s *Service) Version(ctx context.Context, c *usecase.Call, keyID string) (VersionInfo, error) {
 	return usecase.Read(s.base, c, rbac.ListVersions, keyID, func() (VersionInfo, error) {
 		tenant := s.store.View().Tenant(c.Subject.Tenant)
 		v := tenant.Version(keyID)
 		if v == nil {
 			return VersionInfo{}, errNoVersion
 		}
-		return s.versionInfo(tenant, v), nil
+		return s.datedInfo(ctx, tenant, v), nil
 	})
 }
 
 // versions authorizes the call and lists a key's versions, newest first, with version numbers as cursors.
 func (s *Service) versions(
-	c *usecase.Call, part usecase.Range, find func(usecase.TenantView) (context, keyName string, err error),
+	ctx context.Context, c *usecase.Call, part usecase.Range,
+	find func(usecase.TenantView) (context, keyName string, err error),
 ) (usecase.List[VersionInfo], error) {
 	if _, err := s.base.AuthorizeUser(c, rbac.ListVersions); err != nil {
 		return nil, err
@@ -86,9 +87,15 @@ func (s *Service) versions(
 	if err != nil {
 		return nil, err
 	}
+
+	dateOf := s.listDates(ctx, tenant)
 	return usecase.MapList(usecase.ListOf(tenant.VersionsBelow(context, keyName, uint32(below)), func(v *keys.Version) string {
 		return strconv.FormatUint(uint64(v.Number), 10)
-	}), func(v *keys.Version) VersionInfo { return s.versionInfo(tenant, v) }), nil
+	}), func(v *keys.Version) VersionInfo {
+		info := s.versionInfo(tenant, v)
+		info.Erasure = dateOf(v)
+		return info
+	}), nil
 }
 
 // SetContextMinimum sets the lowest version of a context key that may still decrypt. 0 removes the minimum.

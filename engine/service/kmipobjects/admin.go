@@ -2,6 +2,7 @@ package kmipobjects
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"strings"
 
@@ -9,14 +10,15 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/usecase"
 )
 
 // Details describes an object to a user. It has neither the material nor its digest.
 type Details struct {
 	Object
-	// EraseAt and Reason are set while a destroyed object can be recovered. The reason is empty if a client destroyed it.
-	EraseAt int64
+	// Erasure and Reason are set while a destroyed object can be recovered. The reason is empty if a client destroyed it.
+	Erasure erasure.Date
 	Reason  string
 	// Locks are the changes that an owner can undo.
 	Locks []entity.ObjectLock
@@ -26,6 +28,8 @@ type Details struct {
 	Conflicts          []NameConflict
 	// Replaced holds those that an undo has just removed, and is otherwise nil.
 	Replaced *entity.KMIPObject
+
+	destroyed *entity.SecretVersion // the material, while it awaits erasure
 }
 
 func detailsOf(tenant usecase.TenantView, record *entity.Secret, now int64) Details {
@@ -34,7 +38,7 @@ func detailsOf(tenant usecase.TenantView, record *entity.Secret, now int64) Deta
 	metadata.Digest, d.KMIPObject = nil, &metadata
 	if metadata.Destroyed() {
 		if v := tenant.SecretVersion(record.Store, record.Path, materialVersion); v != nil {
-			d.EraseAt, d.Reason = v.DestroyAt, v.Reason
+			d.destroyed, d.Reason = v, v.Reason
 		}
 	}
 	return d
@@ -73,7 +77,7 @@ func (f Filter) states() ([]entity.ObjectState, error) {
 type Listed = usecase.Lazy[*entity.Secret, Details]
 
 // ListKMIPObjects lists the objects that are not erased, by store and ID. The prefix applies to their names.
-func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, r usecase.Range) (usecase.List[Listed], error) {
+func (s *Service) ListKMIPObjects(ctx context.Context, c *usecase.Call, f Filter, r usecase.Range) (usecase.List[Listed], error) {
 	return usecase.Read(s.base, c, rbac.ListKMIPObjects, f.Store, func() (usecase.List[Listed], error) {
 		tenant, now := s.base.Store.View().Tenant(c.Tenant()), s.now()
 		states, err := f.states()
@@ -88,6 +92,7 @@ func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, 
 			return nil, usecase.ErrCursor
 		}
 		hasPrefix := func(name entity.ObjectName) bool { return strings.HasPrefix(name.Value, r.Prefix) }
+		dateOf := s.listDates(ctx, tenant)
 		return usecase.LazyList(func(yield func(string, *entity.Secret) bool) {
 			for store := range tenant.SecretStoresIn(entity.Span{}) {
 				if !store.KMIP || store.Name < afterStore || f.Store != "" && store.Name != f.Store {
@@ -107,7 +112,27 @@ func (s *Service) ListKMIPObjects(_ context.Context, c *usecase.Call, f Filter, 
 					}
 				}
 			}
-		}, func(record *entity.Secret) Details { return detailsOf(tenant, record, now) }), nil
+		}, func(record *entity.Secret) Details {
+			d := detailsOf(tenant, record, now)
+			if d.destroyed != nil {
+				d.Erasure = dateOf(d.destroyed)
+			}
+			return d
+		}), nil
+	})
+}
+
+// listDates returns a function that dates the material of the objects in a list.
+func (s *Service) listDates(ctx context.Context, tenant usecase.TenantView) func(*entity.SecretVersion) erasure.Date {
+	return erasure.ForList(ctx, s.config.Erasures, func(from *entity.SecretVersion) iter.Seq[*entity.SecretVersion] {
+		return func(yield func(*entity.SecretVersion) bool) {
+			for record := range tenant.SecretsIn(from.Store, entity.Span{After: from.Path}) {
+				v := tenant.SecretVersion(record.Store, record.Path, materialVersion)
+				if v != nil && !yield(v) {
+					return
+				}
+			}
+		}
 	})
 }
 
@@ -129,13 +154,22 @@ func (s *Service) findForUser(c *usecase.Call, id string) (Details, error) {
 	return d, nil
 }
 
+// findDated is like findForUser, with the erasure date. It may query the audit logs.
+func (s *Service) findDated(ctx context.Context, c *usecase.Call, id string) (Details, error) {
+	d, err := s.findForUser(c, id)
+	if d.destroyed != nil {
+		d.Erasure = s.config.Erasures.Date(ctx, c.Tenant(), d.destroyed)
+	}
+	return d, err
+}
+
 func (d Details) ref(c *usecase.Call) entity.SecretRef {
 	return entity.SecretRef{Tenant: c.Tenant(), Store: d.Store, Path: d.ID}
 }
 
 // KMIPObject describes an object, even an erased one.
-func (s *Service) KMIPObject(_ context.Context, c *usecase.Call, id string) (Details, error) {
-	return usecase.Read(s.base, c, rbac.ReadKMIPObject, id, func() (Details, error) { return s.findForUser(c, id) })
+func (s *Service) KMIPObject(ctx context.Context, c *usecase.Call, id string) (Details, error) {
+	return usecase.Read(s.base, c, rbac.ReadKMIPObject, id, func() (Details, error) { return s.findDated(ctx, c, id) })
 }
 
 // ExpireLocks drops some of a tenant's locks whose waiting period is over at the given time, in Unix milliseconds. It

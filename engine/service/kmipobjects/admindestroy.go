@@ -66,7 +66,7 @@ func (s *Service) DestroyKMIPObject(ctx context.Context, c *usecase.Call, id str
 	if err != nil || approval != nil {
 		return Details{}, approval, err
 	}
-	o, err := s.findForUser(c, id)
+	o, err := s.findDated(ctx, c, id)
 	return o, nil, err
 }
 

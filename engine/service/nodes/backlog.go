@@ -6,6 +6,9 @@ type Backlog struct {
 	Pending int    `json:"pending"` // items that are due, including the delayed ones
 	Delayed int    `json:"delayed"` // items that wait for a retry after a failure
 	Done    int    `json:"done"`    // items that this leader has completed since the backlog was last empty
+	// Waiting counts the items that are due but are held back to prevent a loss, and Reason says why.
+	Waiting int    `json:"waiting,omitempty"`
+	Reason  string `json:"reason,omitempty"`
 }
 
 // LeaderBacklog returns the backlog that the leader reported.

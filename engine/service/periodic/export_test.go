@@ -7,7 +7,7 @@ import (
 
 // CanDestroy reports whether a periodic task destroys records of the given kind.
 func (s *Service) CanDestroy(ctx context.Context, record any) bool {
-	_, _, known := s.destruction(ctx, record, 0)
+	_, known := new(destructionJob).task(ctx, record)
 	return known
 }
 

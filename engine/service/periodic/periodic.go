@@ -4,20 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/record/keys"
-	"cryptoserve/engine/service/keyimport"
-	"cryptoserve/engine/service/kmipobjects"
 	"cryptoserve/engine/service/nodes"
-	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/usecase"
 )
 
@@ -39,6 +31,8 @@ type taskState struct {
 	tenants  map[string]*tenantScan
 	revision any
 	purgedAt time.Time
+	// waits holds the erasures that waited in the last round, by record.
+	waits map[any]erasureWait
 	// noticedAt is the time of the last scan by noticePostdated.
 	noticedAt time.Time
 	// spent, if not nil, replaces the time budget.
@@ -61,7 +55,7 @@ type tenantScan struct {
 // RunTasks runs one round of periodic tasks. The leader:
 //
 //   - rotates keys that are due by age or usage;
-//   - destroys key versions and deletes tenants whose waiting period is over;
+//   - erases key material and deletes tenants on the dates that package erasure determines;
 //   - deletes expired opaque tokens;
 //   - re-encrypts the cluster settings and stored keys under a new master key, and reseals data keys on request.
 //
@@ -83,6 +77,7 @@ func (s *Service) RunTasks(ctx context.Context) error {
 	} else {
 		s.tasks.latest.Store(nil)
 		s.tasks.unfinished.Store(false)
+		s.tasks.waits = nil
 		s.noticePostdated()
 	}
 	s.backups.RunBackupSchedule(s.now(), s.store.Leads()) // a rotation may have taken minutes
@@ -112,6 +107,7 @@ func (s *Service) runTasks(ctx context.Context, now time.Time) []error {
 
 	r := &taskRound{service: s, now: now, clock: s.base.Clock(), spent: state.spent, retryAt: map[string]time.Time{}}
 	r.held = map[string]bool{}
+	r.waits, r.newWaits = map[any]erasureWait{}, map[string]*newWaits{}
 	revision, scans := usecase.KeyRevision(view), map[string]*tenantScan{}
 	for _, t := range view.Tenants() {
 		scan := state.tenants[t.ID]
@@ -140,6 +136,9 @@ func (s *Service) runTasks(ctx context.Context, now time.Time) []error {
 	}
 	state.latest.Store(r)
 	state.unfinished.Store(r.run(ctx))
+
+	state.waits = r.waits
+	r.logNewWaits()
 	return r.errs
 }
 
@@ -155,74 +154,6 @@ func (s *Service) purgeDisk(ctx context.Context) error {
 	}
 	s.tasks.purgedAt = now
 	return nil
-}
-
-// destroyDue queues the destruction of a tenant's records whose waiting periods are over. It returns nil if there are
-// none.
-func (r *taskRound) destroyDue(ctx context.Context, view usecase.View, tenant string) *taskQueue {
-	e, now := r.service, r.clock.Earliest().UnixMilli()
-	due := slices.DeleteFunc(view.DueBy(tenant, now), func(record any) bool {
-		_, destroy, known := e.destruction(ctx, record, now)
-		if !known {
-			r.errs = append(r.errs, fmt.Errorf("no task destroys a %T", record))
-		}
-		return destroy == nil
-	})
-	return r.add(&taskQueue{kind: destroyTasks, tenant: tenant, records: due, task: func(record any) task {
-		name, destroy, _ := e.destruction(ctx, record, now)
-		return task{name, func() (int, any, error) {
-			if err := destroy(); err != nil {
-				return 0, nil, err
-			}
-			return 1, e.nextBatch(tenant, record, now), nil
-		}}
-	}})
-}
-
-// nextBatch returns the first record of the next batch, or nil. Secrets are destroyed in batches of a limited size, and
-// View.DueBy returns only the earliest.
-func (s *Service) nextBatch(tenant string, destroyed any, now int64) any {
-	switch destroyed.(type) {
-	case *entity.SecretVersion, *entity.Secret:
-		for _, record := range s.store.View().DueBy(tenant, now) {
-			if reflect.TypeOf(record) == reflect.TypeOf(destroyed) && record != destroyed {
-				return record
-			}
-		}
-	}
-	return nil
-}
-
-// destruction returns the name and the function of the task that destroys a record. The function is nil if another
-// periodic task does that. Each kind has its own command and audit action; a test requires a case for each kind with a
-// deadline.
-func (s *Service) destruction(ctx context.Context, record any, now int64) (name string, destroy func() error, known bool) {
-	switch r := record.(type) {
-	case *keys.Version:
-		return "destroy " + r.ID, func() error { return s.shred(ctx, r, now) }, true
-	case *entity.SecretVersion:
-		return "destroy secrets in " + r.Tenant, func() error { return secrets.Shred(ctx, s.base, r.Tenant, now) }, true
-	case *entity.Secret:
-		return "expire KMIP locks in " + r.Tenant, func() error { return kmipobjects.ExpireLocks(ctx, s.base, r.Tenant, now) }, true
-	case *keys.LegacyMaster:
-		return "destroy " + keyimport.LegacyLabel(r.Number), func() error { return s.imports.ShredLegacy(ctx, r, now) }, true
-	case *entity.Tenant: // see PurgeTenants
-		return "", nil, true
-	default:
-		return "", nil, false
-	}
-}
-
-// shred destroys a version whose waiting period is over.
-func (s *Service) shred(ctx context.Context, v *keys.Version, now int64) error {
-	c := s.base.PeriodicCall(v.Tenant)
-	rec := c.Begin(rbac.ShredVersion)
-	rec.Resource, rec.Context, rec.KeyID, rec.Algorithm = v.ID, v.Context, v.ID, string(v.Algorithm)
-	err := s.base.Change(ctx, c, &rec, rbac.ShredVersion, func() (command.Command, error) {
-		return command.DestroyVersion{Tenant: v.Tenant, Key: v.ID, At: now}, nil
-	})
-	s.keyring.EvictKey(v.ID)
-	return err
 }
 
 // MaintainCaches performs the engine's frequent housekeeping; the appliance calls it every second. It evicts cached

@@ -17,7 +17,7 @@ func TestPeriodicTasksCoverEveryRecordKind(t *testing.T) {
 	}
 	for _, record := range scheduled {
 		if !new(engine.Engine).Periodic.CanDestroy(t.Context(), record) {
-			t.Errorf("%T has a deadline; add a case to Engine.destruction", record)
+			t.Errorf("%T has a deadline; add a case to destructionJob.task", record)
 		}
 	}
 	for _, record := range resealed {

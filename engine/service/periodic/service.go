@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/service/authn"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/contexts"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/service/hsmkeys"
 	"cryptoserve/engine/service/incidents"
 	"cryptoserve/engine/service/keyimport"
@@ -42,6 +43,7 @@ type Deps struct {
 	Authn     *authn.Service
 	Backups   *backups.Service
 	Contexts  *contexts.Service
+	Erasures  *erasure.Service
 	HSMKeys   *hsmkeys.Service
 	Imports   *keyimport.Service
 	Incidents *incidents.Service
@@ -61,6 +63,7 @@ type Service struct {
 	authn     *authn.Service
 	backups   *backups.Service
 	contexts  *contexts.Service
+	erasures  *erasure.Service
 	hsmKeys   *hsmkeys.Service
 	imports   *keyimport.Service
 	incidents *incidents.Service
@@ -79,7 +82,7 @@ func New(base *usecase.Base, d Deps) *Service {
 		base: base, store: base.Store, log: base.Log, now: base.Now, authn: d.Authn,
 		backups: d.Backups, contexts: d.Contexts, hsmKeys: d.HSMKeys, imports: d.Imports, keyring: d.Keyring,
 		keyUse: d.KeyUse, namedKeys: d.NamedKeys, tenants: d.Tenants,
-		incidents: d.Incidents, settings: d.Settings,
+		incidents: d.Incidents, settings: d.Settings, erasures: d.Erasures,
 		tasks: taskState{retryAt: map[string]time.Time{}},
 	}
 }

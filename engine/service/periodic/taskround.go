@@ -87,6 +87,10 @@ type taskRound struct {
 	retryAt map[string]time.Time
 	deposed bool
 	errs    []error
+
+	waits    map[any]erasureWait  // by record
+	newWaits map[string]*newWaits // by tenant
+	openWait string               // the first report of missing evidence
 }
 
 // add adds a queue unless it is empty. Tasks that failed recently are left out. Those that failed earlier go last,
@@ -227,7 +231,7 @@ var backlogNames = [taskTypes]string{
 	destroyTasks: "destruction", rotateTasks: "rotation", slowRotateTasks: "rotation", resealTasks: "re-encryption",
 }
 
-// backlog returns the types of work that have pending items. r may be nil.
+// backlog returns the types of work that have pending or waiting items. r may be nil.
 func (r *taskRound) backlog() (list []nodes.Backlog) {
 	if r == nil {
 		return nil
@@ -247,5 +251,7 @@ func (r *taskRound) backlog() (list []nodes.Backlog) {
 		list[row[q.kind]].Delayed += q.delayed
 	}
 	list[row[rotateTasks]].Pending += len(r.held)
-	return slices.DeleteFunc(list, func(b nodes.Backlog) bool { return b.Pending == 0 })
+	list[row[destroyTasks]].Waiting = len(r.waits)
+	list[row[destroyTasks]].Reason = r.waitReason()
+	return slices.DeleteFunc(list, func(b nodes.Backlog) bool { return b.Pending == 0 && b.Waiting == 0 })
 }

@@ -143,11 +143,3 @@ func (s *Service) CancelSecretDestruction(ctx context.Context, c *usecase.Call, 
 		}, nil
 	})
 }
-
-// Shred erases some of a tenant's secret versions whose waiting period is over at the given time, in Unix milliseconds.
-// It is a periodic task of the leader.
-func Shred(ctx context.Context, base *usecase.Base, tenant string, now int64) error {
-	return base.ChangeResource(ctx, base.PeriodicCall(tenant), rbac.ShredSecrets, "", func() (command.Command, error) {
-		return command.ShredSecrets{Tenant: tenant, At: now}, nil
-	})
-}

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/usecase"
 )
 
@@ -64,6 +65,8 @@ type Metadata struct {
 	// Versions is in ascending order. It omits erased versions other than the current one. It reads lazily, because a
 	// secret may have tens of thousands of versions.
 	Versions iter.Seq[Version]
+	// ErasureOf returns the date that results from a version's scheduled destruction. It may query the audit logs.
+	ErasureOf func(Version) erasure.Date
 }
 
 // SecretMetadata describes a secret.
@@ -80,6 +83,7 @@ func (s *Service) SecretMetadata(ctx context.Context, c *usecase.Call, ref Ref) 
 			Newest: s.versionOf(record.Current(), a.SecretVersion(ref.Store, ref.Path, record.Current())),
 		}
 		m.Versions = s.versionsOf(a, record)
+		m.ErasureOf = s.erasureDates(ctx, a, record)
 		for v := range m.Versions {
 			m.Oldest = v.Number
 			break
@@ -98,6 +102,26 @@ func (s *Service) versionsOf(a access, record *entity.Secret) iter.Seq[Version] 
 		if current := record.Current(); current != 0 && a.SecretVersion(record.Store, record.Path, current) == nil {
 			yield(s.versionOf(current, nil))
 		}
+	}
+}
+
+// erasureDates returns a function that dates a secret's versions, which it expects in ascending order.
+func (s *Service) erasureDates(ctx context.Context, a access, record *entity.Secret) func(Version) erasure.Date {
+	dateOf := erasure.ForList(ctx, s.config.Erasures, func(from *entity.SecretVersion) iter.Seq[*entity.SecretVersion] {
+		return func(yield func(*entity.SecretVersion) bool) {
+			for v := range a.SecretVersionsOf(record.Store, record.Path) {
+				if v.Number > from.Number && v.DestroyAt != 0 && !yield(v) {
+					return
+				}
+			}
+		}
+	})
+
+	return func(v Version) erasure.Date {
+		if v.DestroyAt == 0 {
+			return erasure.Date{}
+		}
+		return dateOf(a.SecretVersion(record.Store, record.Path, v.Number))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/usecase"
 )
 
@@ -29,6 +30,7 @@ type Config struct {
 	// DestroyWait returns the waiting period before a destruction, in milliseconds, given the number of days that the
 	// caller asked for, if any.
 	DestroyWait func(s *entity.Settings, days *int) (int64, error)
+	Erasures    *erasure.Service
 }
 
 // Service implements the use cases for stored secrets. It is safe for concurrent use.

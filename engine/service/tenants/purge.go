@@ -20,11 +20,14 @@ func (s *Service) PurgeTenants(ctx context.Context) error {
 			continue
 		}
 		c := s.base.PeriodicCall(t.ID)
+		cmd := command.DeleteTenant{Tenant: t.ID, At: now.UnixMilli()}
+		if len(s.base.Risks(ctx, c, cmd)) > 0 { // the backlog reports them
+			continue
+		}
+
 		r := c.Begin(rbac.PurgeTenant)
 		r.Resource = t.ID
-		err := s.base.Change(ctx, c, &r, rbac.PurgeTenant, func() (command.Command, error) {
-			return command.DeleteTenant{Tenant: t.ID, At: now.UnixMilli()}, nil
-		})
+		err := s.base.Change(ctx, c, &r, rbac.PurgeTenant, func() (command.Command, error) { return cmd, nil })
 		switch fault.Of(err) {
 		case fault.Unknown, fault.Conflict, fault.NotFound: // success (Unknown), or superseded by a concurrent write
 		default:

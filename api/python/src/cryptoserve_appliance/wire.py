@@ -710,6 +710,7 @@ class LegacyImportsResponseImports(TypedDict):
     master: int
     created_at: str
     destroy_at: NotRequired[str]
+    destroy_delay: NotRequired[str]
     contexts: list[LegacyImportsResponseImportsContexts]
 
 
@@ -1409,6 +1410,7 @@ class SecretVersion(TypedDict):
     created_at: NotRequired[str]
     deleted_at: NotRequired[str]
     destroy_at: NotRequired[str]
+    destroy_delay: NotRequired[str]
     expires_at: NotRequired[str]
     pruned: NotRequired[bool]
 
@@ -1488,6 +1490,7 @@ class KMIPObject(TypedDict):
     destroyed_at: NotRequired[str]
     destruction_reason: NotRequired[str]
     erase_at: NotRequired[str]
+    erase_delay: NotRequired[str]
     erased: NotRequired[bool]
     sensitive: NotRequired[bool]
     not_extractable: NotRequired[bool]
@@ -2398,6 +2401,7 @@ class VersionRecord(TypedDict):
     created_at: str
     deactivated_at: NotRequired[str]
     destroy_at: NotRequired[str]
+    destroy_delay: NotRequired[str]
     destroyed_at: NotRequired[str]
     reason: NotRequired[str]
     protected: int
@@ -2422,6 +2426,7 @@ class DestroyResponse(TypedDict):
     created_at: str
     deactivated_at: NotRequired[str]
     destroy_at: NotRequired[str]
+    destroy_delay: NotRequired[str]
     destroyed_at: NotRequired[str]
     reason: NotRequired[str]
     protected: int
@@ -2547,6 +2552,8 @@ class Backlog(TypedDict):
     pending: int
     delayed: int
     done: int
+    waiting: NotRequired[int]
+    reason: NotRequired[str]
 
 
 class ClusterMember(TypedDict):

@@ -1,0 +1,151 @@
+// Package erasure decides when a scheduled destruction erases its key material. The periodic tasks, the loss guard and
+// every displayed date use Service.Dates.
+package erasure
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/usecase"
+)
+
+// BatchSize is the number of records that should share one query of the audit logs.
+const BatchSize = 1000
+
+const forceToKeepDate = "cancel the destruction if it is still needed, or repeat the destruction with --force to keep " +
+	"the original date"
+
+// Deps holds the parts of the engine that the service uses. All are required.
+type Deps struct {
+	Audit *auditquery.Service
+	// BackupRisks reports that the backup targets may hold the cancellation of a destruction.
+	BackupRisks func() loss.Risks
+}
+
+// Service dates erasures. It authorizes and audits nothing, and is safe for concurrent use.
+type Service struct {
+	base *usecase.Base
+	deps Deps
+}
+
+// New returns a Service, and registers it with the loss guard.
+func New(base *usecase.Base, d Deps) *Service {
+	s := &Service{base: base, deps: d}
+	s.guardCommands()
+	return s
+}
+
+// Date is when a record is erased, unless it is needed again before then. It is zero if no destruction is scheduled.
+type Date struct {
+	At int64 // Unix milliseconds
+	// Open means that evidence is missing, so At is only the earliest possible time.
+	Open bool
+	// Delays say why At is after the end of the waiting period, or why the date is open. They name no caller or record.
+	Delays loss.Risks
+}
+
+// Waits reports whether the record must be kept at the given time, in Unix milliseconds.
+func (d Date) Waits(now int64) bool { return d.Open || now < d.At }
+
+// Dates returns the erasure dates of a tenant's key versions, imported master keys and secret versions, or of the tenant
+// itself. The records are pointers from a view. It queries the audit logs at most once.
+func (s *Service) Dates(ctx context.Context, tenant string, records []any) map[any]Date {
+	queue := s.secretQueue(tenant, records)
+	all := slices.Concat(queue, records)
+
+	var materials []auditquery.Material
+	for _, record := range all {
+		if d := destructionOf(record); d.kind == keys.UserDestruction {
+			materials = append(materials, d.material)
+		}
+	}
+
+	evidence := s.deps.Audit.Evidence(ctx, tenant, materials)
+	backupRisks := s.deps.BackupRisks()
+
+	dates := make(map[any]Date, len(all))
+	for _, record := range all {
+		dates[record] = destructionOf(record).date(evidence, backupRisks)
+	}
+
+	keepOrder(dates, queue)
+	return dates
+}
+
+// Date is like Dates for one record.
+func (s *Service) Date(ctx context.Context, tenant string, record any) Date {
+	if destructionOf(record).kind == keys.NoDestruction {
+		return Date{}
+	}
+	return s.Dates(ctx, tenant, []any{record})[record]
+}
+
+// DependsOnUse reports whether uses and attempts delay a record's erasure.
+func DependsOnUse(record any) bool { return destructionOf(record).kind == keys.UserDestruction }
+
+// destruction is the schedule that a record stores.
+type destruction struct {
+	tenant   string
+	kind     keys.DestructionKind
+	due      int64 // the end of the waiting period
+	material auditquery.Material
+}
+
+func destructionOf(record any) destruction {
+	switch r := record.(type) {
+	case *keys.Version:
+		return destruction{r.Tenant, r.DestructionKind(), r.DestroyAt, auditquery.OfVersion(r)}
+	case *keys.LegacyMaster:
+		return destruction{r.Tenant, r.DestructionKind(), r.DestroyAt, auditquery.OfLegacy(r)}
+	case *entity.SecretVersion:
+		return destruction{r.Tenant, r.DestructionKind(), r.DestroyAt, auditquery.OfSecretVersion(r)}
+	case *entity.Tenant: // as after a client's deletion, attempts postpone nothing
+		return destruction{tenant: r.ID, kind: keys.ClientDestruction, due: r.DeleteAt}
+	default:
+		return destruction{}
+	}
+}
+
+func (d destruction) date(evidence *auditquery.Evidence, backupRisks loss.Risks) Date {
+	date := Date{At: d.due}
+	if d.kind == keys.NoDestruction || d.kind == keys.ForcedDestruction {
+		return date
+	}
+
+	if d.kind == keys.UserDestruction {
+		for _, gap := range evidence.Gaps {
+			date.Delays = append(date.Delays, loss.Risk{
+				Evidence: "recent uses are unknown (" + gap + ")",
+				SafeWay:  "the erasure waits until they are known, unless the destruction is repeated with --force",
+			})
+		}
+	}
+	date.Delays = append(date.Delays, backupRisks...)
+	date.Open = len(date.Delays) > 0
+
+	activity := evidence.Of(d.material)
+	if quietAt := activity.QuietAt(); quietAt.After(time.UnixMilli(d.due)) {
+		date.At = quietAt.UnixMilli()
+		date.Delays = append(date.Delays, loss.Risk{Evidence: describe(activity), SafeWay: forceToKeepDate})
+	}
+	return date
+}
+
+// describe returns the event from which an activity's quiet period counts.
+func describe(a auditquery.Activity) string {
+	const rule = ", and an erasure waits for 30 days without a use or an attempt"
+
+	switch quietSince := a.QuietAt().Add(-loss.QuietPeriod); {
+	case a.LastAttempt.Equal(quietSince):
+		return "a caller tried to use it at " + quietSince.UTC().Format(time.RFC3339) + rule
+	case a.LastUse.Equal(quietSince):
+		return "it was used at " + quietSince.UTC().Format(time.RFC3339) + rule
+	default:
+		return "its uses before " + a.KnownSince.UTC().Format(time.RFC3339) + " are unknown (" + a.Lacks + ")"
+	}
+}

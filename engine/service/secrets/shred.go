@@ -1,0 +1,26 @@
+package secrets
+
+import (
+	"context"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
+)
+
+// Shred erases up to command.MaxShreddedSecrets of one tenant's secret versions, whose waiting periods must be over. It is
+// a periodic task of the leader. If inOrder is set, the command does not name them, so they must be the tenant's earliest.
+func Shred(ctx context.Context, base *usecase.Base, versions []*entity.SecretVersion, inOrder bool) error {
+	cmd := command.ShredSecrets{Tenant: versions[0].Tenant}
+	for _, v := range versions {
+		cmd.At = max(cmd.At, v.DestroyAt)
+		if !inOrder {
+			cmd.Versions = append(cmd.Versions, v.ID())
+		}
+	}
+
+	return base.ChangeResource(ctx, base.PeriodicCall(cmd.Tenant), rbac.ShredSecrets, "", func() (command.Command, error) {
+		return cmd, nil
+	})
+}
