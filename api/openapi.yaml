@@ -1390,7 +1390,9 @@ paths:
     post:
       operationId: rotateContext
       summary: Rotates a context's key
-      description: Creates a new active key version. Data encrypted under older versions remains decryptable.
+      description: >-
+        Creates a new active key version. Data encrypted under older versions remains decryptable. If the key serves
+        lookups, the request fails with a conflict unless it is forced.
       tags: [contexts]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -1401,7 +1403,7 @@ paths:
         required: false
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/Empty" }
+            schema: { $ref: "#/components/schemas/RotateRequest" }
       responses:
         "200":
           description: The new version.
@@ -2127,7 +2129,9 @@ paths:
     post:
       operationId: rotateKey
       summary: Rotates a named key
-      description: Creates a new active key version. Data encrypted under older versions remains decryptable.
+      description: >-
+        Creates a new active key version. Data encrypted under older versions remains decryptable. If the key serves
+        lookups, the request fails with a conflict unless it is forced.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -2139,7 +2143,7 @@ paths:
         required: false
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/Empty" }
+            schema: { $ref: "#/components/schemas/RotateRequest" }
       responses:
         "200":
           description: The named key with its new version.
@@ -10007,6 +10011,7 @@ components:
         consistency: { type: string, x-extensible-enum: [lease, strict] }
         client_key_seconds: { $ref: "#/components/schemas/ClientKeySeconds" }
         minimum_version: { type: integer, minimum: 1, description: Key versions below this number cannot be used. }
+        lookup_version: { type: integer, minimum: 1, description: The replaced version that still computes HMACs and convergent ciphertexts for requests that name no version. Absent if the active version does. }
         revision: { type: integer, minimum: 0, description: The revision to send when updating the context. }
         transit: { $ref: "#/components/schemas/TransitProperties" }
         warnings:
@@ -10095,6 +10100,11 @@ components:
           items: { $ref: "#/components/schemas/Context" }
         page: { $ref: "#/components/schemas/PagePosition" }
         next: { $ref: "#/components/schemas/Next" }
+    RotateRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        force: { type: boolean, description: Proceed even if the key serves lookups and a new version would change them. }
     RotateResponse:
       type: object
       additionalProperties: false
@@ -10105,7 +10115,7 @@ components:
         version: { type: integer, minimum: 2 }
         previous_key_id: { $ref: "#/components/schemas/KeyID", description: The ID of the previously active key version. }
         message_keys_expire_at: { type: string, format: date-time, description: "Until this time, applications may write under the previous version with message keys. Absent if they hold none." }
-        warning: { type: string, description: Set if the replaced version may serve lookups. }
+        warning: { type: string, description: Only releases before 2.0 set it. }
     BatchEncryptRequest:
       type: object
       description: A batch of at most 1,000 items and 16 MiB.
@@ -10885,6 +10895,7 @@ components:
           description: >-
             The public key as a PEM SubjectPublicKeyInfo. With protection hsm, it is required for elliptic-curve keys
             and for RSA keys restricted to one hash function (RFC 4055).
+        force: { type: boolean, description: Proceed even if the key serves lookups and a new version would change them. }
     TransitImportRequest:
       type: object
       description: The settings of a transit key and some or all of its versions.
@@ -10932,6 +10943,7 @@ components:
         source_name: { type: string, maxLength: 1024, description: The item's name in that mount. The default is its name here. }
         update: { type: boolean, description: "Let an existing copy follow its recorded source. Requires `source`." }
         adopt: { type: boolean, description: "Record the source on a copy that has none. Requires `update`." }
+        force: { type: boolean, description: Proceed even if the key serves lookups and a new version would change them. }
     TransitImportVersion:
       type: object
       description: One version of a transit key. Each key is wrapped as described in createImport.
@@ -13512,6 +13524,7 @@ components:
         consistency: { type: string, x-extensible-enum: [lease, strict] }
         client_key_seconds: { $ref: "#/components/schemas/ClientKeySeconds" }
         minimum_version: { type: integer, minimum: 1, description: Key versions below this number cannot be used. }
+        lookup_version: { type: integer, minimum: 1, description: The replaced version that still computes HMACs and convergent ciphertexts for requests that name no version. Absent if the active version does. }
         revision: { type: integer, minimum: 0, description: The revision to send when updating the context. }
         transit: { $ref: "#/components/schemas/TransitProperties" }
         warnings:
@@ -13567,6 +13580,7 @@ components:
         self_service: { $ref: "#/components/schemas/SelfService" }
         consistency: { $ref: "#/components/schemas/Consistency" }
         client_key_seconds: { $ref: "#/components/schemas/ClientKeySeconds" }
+        force: { type: boolean, description: Proceed even if the key serves lookups and a new version would change them. }
     RotationDays:
       type: integer
       minimum: 0

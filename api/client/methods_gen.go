@@ -368,15 +368,17 @@ func (c *Client) CreateContext(ctx context.Context, req wire.CreateContextReques
 	})
 }
 
-// Rotate rotates a context's key.
+// RotateWith rotates a context's key.
 //
-// Creates a new active key version. Data encrypted under older versions remains decryptable.
+// Creates a new active key version. Data encrypted under older versions remains decryptable. If the key serves
+// lookups, the request fails with a conflict unless it is forced.
 //
 // It calls POST /api/v1/contexts/{context}/rotate. It is not retried if the outcome of an attempt is unknown.
-func (c *Client) Rotate(ctx context.Context, name string) (wire.RotateResponse, error) {
+func (c *Client) RotateWith(ctx context.Context, name string, req wire.RotateRequest) (wire.RotateResponse, error) {
 	return call[wire.RotateResponse](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("contexts", name, "rotate"),
+		body:          req,
 		authenticated: true,
 	})
 }
@@ -517,16 +519,18 @@ func (c *Client) Key(ctx context.Context, name string) (wire.Key, error) {
 	})
 }
 
-// RotateKey rotates a named key.
+// RotateKeyWith rotates a named key.
 //
-// Creates a new active key version. Data encrypted under older versions remains decryptable.
+// Creates a new active key version. Data encrypted under older versions remains decryptable. If the key serves
+// lookups, the request fails with a conflict unless it is forced.
 //
 // It calls POST /api/v1/keys/{key}/rotate. It is not retried if the outcome of an attempt is unknown. It may take
 // minutes; see Config.KeygenTimeout.
-func (c *Client) RotateKey(ctx context.Context, name string) (wire.Key, error) {
+func (c *Client) RotateKeyWith(ctx context.Context, name string, req wire.RotateRequest) (wire.Key, error) {
 	return call[wire.Key](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("keys", name, "rotate"),
+		body:          req,
 		authenticated: true,
 		generatesKey:  true,
 	})

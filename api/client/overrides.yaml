@@ -49,7 +49,8 @@ methods:
   keyEncrypt: {name: EncryptWithKey}
   keyDecrypt: {name: DecryptWithKey}
   random: {arguments: [bytes], result: random}
-  rotateContext: {name: Rotate}
+  rotateContext: {name: RotateWith}
+  rotateKey: {name: RotateKeyWith}
   algorithms: {result: algorithms}
   listAuditHolds: {pagedOnly: true}
   listImports: {pagedOnly: true}

@@ -78,6 +78,7 @@ func (p *planner) updateContext(stored wire.Context, c Context, fields []FieldCh
 	update := Change{
 		Action: "update", Kind: "context", Name: c.Name, Fields: fields, phase: phaseUpdate, needs: rbac.ChangeContext,
 		run: func(ctx context.Context, change *Change) error {
+			request.Force = change.force
 			updated, err := p.client.ChangeContext(ctx, c.Name, request)
 			change.Notes = append(change.Notes, updated.Warnings...)
 			return err

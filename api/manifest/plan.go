@@ -59,6 +59,7 @@ type Change struct {
 
 	phase    phase
 	needs    rbac.Action
+	force    bool              // see Plan.Force
 	previews []wire.ActRequest // destructive operations whose effects the server can predict
 	run      func(context.Context, *Change) error
 	// putBack, if set, recreates what an earlier change has deleted to make room for this one. It reports whether it did.
@@ -85,6 +86,8 @@ type Plan struct {
 	Changes []*Change `json:"changes"`
 	// Warnings describes the parts of the manifest that are skipped or are probably mistakes.
 	Warnings []string `json:"warnings,omitempty"`
+	// Force makes Apply change a context's algorithm or format even if its key serves lookups.
+	Force bool `json:"-"`
 
 	client *client.Client
 }
@@ -298,6 +301,7 @@ func (p *Plan) Apply(ctx context.Context, report func(*Change)) error {
 		var err error
 		if c.Status == Planned {
 			c.Status = Done
+			c.force = p.Force
 			if err = throttled(ctx, func() error { return c.run(ctx, c) }); err != nil {
 				c.Status = Failed
 			}

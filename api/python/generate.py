@@ -131,6 +131,9 @@ def call(document, types, path, method, operation):
         body = typed(types, content, name)
         if body == EMPTY:
             parts.append("{}")
+        elif body == "wire.RotateRequest":  # earlier releases took no body
+            arguments.append(f"body: Optional[{body}] = None")
+            parts.append("body or {}")
         else:
             arguments.append(f"body: {body}")
             parts.append("body")

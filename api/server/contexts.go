@@ -1,14 +1,12 @@
 package server
 
 import (
-	"math"
-	"strings"
-
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/contexts"
+	"math"
 )
 
 const contextsPath = "/api/v1/contexts"
@@ -31,6 +29,7 @@ func wireContext(info contexts.ContextInfo) wire.Context {
 		Layers: wireLayers(c.Layers), RotationDays: int(c.RotationDays), RotateAfter: c.RotateAfter,
 		SelfService: c.SelfService, MinimumVersion: c.MinimumVersion, Revision: c.Revision,
 		Consistency: c.Consistency.String(), ClientKeySeconds: int(c.ClientKeySeconds), Blocked: info.Blocked,
+		LookupVersion: info.LookupVersion,
 	}
 	for _, name := range c.Allowed {
 		out.AlgorithmPolicy.AllowedAlgorithms = append(out.AlgorithmPolicy.AllowedAlgorithms, string(name))
@@ -108,14 +107,15 @@ func parseClientKeySeconds(spec *contexts.ContextSpec, seconds int) error {
 	return nil
 }
 
-func (s *Server) rotateContext(x *exchange) error {
+func (s *Server) rotateContext(x *exchange, in *wire.RotateRequest) error {
+	x.call.Force = in.Force
 	res, err := s.config.Engine.Contexts.RotateContext(x.r.Context(), &x.call, x.params.ByName("context"))
 	if err != nil {
 		return err
 	}
 	return x.respond(wire.RotateResponse{
 		Context: res.Context, KeyID: res.Version.ID, Version: res.Version.Number, Previous: res.Previous,
-		MessageKeysExpireAt: formatOptionalTime(res.MessageKeysExpire), Warning: strings.Join(res.Warnings, "; "),
+		MessageKeysExpireAt: formatOptionalTime(res.MessageKeysExpire),
 	})
 }
 
@@ -141,6 +141,8 @@ func (s *Server) updateContext(x *exchange, in *wire.ChangeContextRequest) error
 	if err := parseAlgorithmPolicy(spec, in.AlgorithmPolicy); err != nil {
 		return err
 	}
+
+	x.call.Force = in.Force
 	detail, err := s.config.Engine.Contexts.ChangeContext(x.r.Context(), &x.call, x.params.ByName("context"), change)
 	return x.respondContext(&detail, err)
 }

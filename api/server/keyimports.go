@@ -53,6 +53,8 @@ func (s *Server) importKey(x *exchange, in *wire.ImportKeyRequest) error {
 	if err != nil {
 		return err
 	}
+
+	x.call.Force = in.Force
 	info, err := s.config.Engine.Imports.ImportKey(x.r.Context(), &x.call, spec, keyimport.ImportRequest{
 		Import: x.params.ByName("import"), Wrapped: in.WrappedKey, Public: in.PublicKey,
 	})

@@ -34,7 +34,8 @@ func (s *Server) createKey(x *exchange, in *wire.CreateKeyRequest) error {
 	return x.respondCreatedKey(&info, err)
 }
 
-func (s *Server) rotateKey(x *exchange) error {
+func (s *Server) rotateKey(x *exchange, in *wire.RotateRequest) error {
+	x.call.Force = in.Force
 	return respondAs(x, wireKey)(s.config.Engine.NamedKeys.RotateKey(x.r.Context(), &x.call, x.params.ByName("key")))
 }
 

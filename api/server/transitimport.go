@@ -26,6 +26,8 @@ func (s *Server) importTransitKey(x *exchange, in *wire.TransitImportRequest) er
 		}
 		request.Versions = append(request.Versions, version)
 	}
+
+	x.call.Force = in.Force
 	res, err := s.config.Engine.Transit.ImportKey(x.r.Context(), &x.call, &request)
 	if conflict := wireImportConflict(err); conflict != nil && in.Source != "" {
 		return x.respond(wire.TransitImportResponse{Conflict: conflict})

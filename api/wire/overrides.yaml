@@ -112,7 +112,7 @@ fields:
   DestroySecretRequest: {all: omitzero, wait_days: "*int"}
   Context: {
     version: uint32, rotate_after: uint64, minimum_version: uint32 omitzero, client_key_seconds: omitzero,
-    revision: uint32,
+    revision: uint32, lookup_version: uint32 omitzero,
   }
   AlgorithmPolicy: {
     enforcement: always, allowed_algorithms: always, minimum_bits: always, require_quantum_safe: always,

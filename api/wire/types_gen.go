@@ -88,6 +88,9 @@ type Context struct {
 	// How long, in seconds, an application may use a message key (a short-lived key that a node issues for client-side
 	// encryption and decryption). 0 disables message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
+	// The replaced version that still computes HMACs and convergent ciphertexts for requests that name no version.
+	// Absent if the active version does.
+	LookupVersion uint32 `json:"lookup_version,omitzero"`
 	// The revision to send when updating the context.
 	Revision uint32             `json:"revision"`
 	Transit  *TransitProperties `json:"transit,omitempty"`
@@ -257,6 +260,13 @@ type PagePosition struct {
 	Previous string `json:"previous,omitempty"`
 }
 
+// RotateRequest is the request body of POST /api/v1/contexts/{context}/rotate and the request body of POST
+// /api/v1/keys/{key}/rotate.
+type RotateRequest struct {
+	// Proceed even if the key serves lookups and a new version would change them.
+	Force bool `json:"force,omitempty"`
+}
+
 // RotateResponse is the response of POST /api/v1/contexts/{context}/rotate.
 type RotateResponse struct {
 	Context string `json:"context"`
@@ -268,7 +278,7 @@ type RotateResponse struct {
 	// Until this time, applications may write under the previous version with message keys. Absent if they hold none.
 	// An RFC 3339 time.
 	MessageKeysExpireAt string `json:"message_keys_expire_at,omitempty"`
-	// Set if the replaced version may serve lookups.
+	// Only releases before 2.0 set it.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -1042,6 +1052,8 @@ type ImportKeyRequest struct {
 	// The public key as a PEM SubjectPublicKeyInfo. With protection hsm, it is required for elliptic-curve keys and for
 	// RSA keys restricted to one hash function (RFC 4055).
 	PublicKey string `json:"public_key,omitempty"`
+	// Proceed even if the key serves lookups and a new version would change them.
+	Force bool `json:"force,omitempty"`
 }
 
 // TransitImportRequest is the request body of POST /api/v1/key-imports/{import_id}/transit.
@@ -1079,6 +1091,8 @@ type TransitImportRequest struct {
 	Update bool `json:"update,omitzero"`
 	// Record the source on a copy that has none. Requires update.
 	Adopt bool `json:"adopt,omitzero"`
+	// Proceed even if the key serves lookups and a new version would change them.
+	Force bool `json:"force,omitempty"`
 }
 
 // TransitImportVersion is used in TransitImportRequest.Versions.
@@ -3608,6 +3622,8 @@ type ChangeContextRequest struct {
 	// How long, in seconds, an application may use a message key (a short-lived key that a node issues for client-side
 	// encryption and decryption). 0 disables message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
+	// Proceed even if the key serves lookups and a new version would change them.
+	Force bool `json:"force,omitempty"`
 }
 
 // ExplainRequest is the request body of POST /api/v1/context-explanations.

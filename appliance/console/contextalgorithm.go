@@ -127,9 +127,11 @@ var applyRecommendationOperation = &operation{
 		_, effects, err := recommendedChange(v, name)
 		return effects, err
 	},
-	run: func(v *request, name string, _ formValues) (outcome, error) {
+	fields: forceLookupsFields,
+	run: func(v *request, name string, f formValues) (outcome, error) {
 		in, _, err := recommendedChange(v, name)
 		if err == nil {
+			in.Force = f.forced()
 			_, err = v.api.ChangeContext(v.ctx, name, in)
 		}
 		return outcome{}, err

@@ -58,8 +58,9 @@ var contextOperations = []*operation{
 		name: "rotate-context", permission: rbac.RotateContext, label: "Rotate", title: "Rotate the key of {}", planName: "context.rotate", returnURL: contextURL,
 		command: "cryptoserve context rotate {}", notice: "The key was rotated. New data is encrypted with the " +
 			"new version; older versions can still decrypt.",
-		run: func(v *request, name string, _ formValues) (outcome, error) {
-			rotated, err := v.api.Rotate(v.ctx, name)
+		fields: forceLookupsFields,
+		run: func(v *request, name string, f formValues) (outcome, error) {
+			rotated, err := v.api.RotateWith(v.ctx, name, wire.RotateRequest{Force: f.forced()})
 			if rotated.MessageKeysExpireAt == "" {
 				return outcome{}, err
 			}
@@ -85,7 +86,7 @@ var contextOperations = []*operation{
 					Value: strconv.Itoa(c.ClientKeySeconds), Help: "Applications can use a client-side key to " +
 						"encrypt locally. Local operations are not audited. 0 disables client-side keys.",
 				},
-			}, algorithm, rotationFields(c.RotationDays, c.RotateAfter)), err
+			}, algorithm, rotationFields(c.RotationDays, c.RotateAfter), []field{forceField(movesLookups)}), err
 		},
 		run: changeContext,
 	},
@@ -239,6 +240,8 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 	if f.checked("strict") {
 		in.Consistency = "strict"
 	}
+
+	in.Force = f.forced()
 	changed, err := v.api.ChangeContext(v.ctx, name, in)
 
 	// The context's page shows the warnings that last.

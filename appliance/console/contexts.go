@@ -35,6 +35,9 @@ func contextPage(v *request) (*page, error) {
 	if facts[3].Value.Text == "" {
 		facts[3].Value.Text = "lease (each node authorizes requests locally while it holds a lease)"
 	}
+	if c.LookupVersion != 0 {
+		facts = append(facts, fact{"Lookups", text(fmt.Sprintf("stay on version %d until a requested rotation", c.LookupVersion))})
+	}
 	if c.Layers != nil && c.Derived != nil {
 		facts = append(facts, classificationFacts(&c)...)
 	}

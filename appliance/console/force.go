@@ -9,3 +9,10 @@ func forceField(condition string) field {
 
 // forced reports whether the user checked the forceField.
 func (f formValues) forced() bool { return f.checked(forceName) }
+
+// movesLookups is the forceField condition of the operations that give a key a new version.
+const movesLookups = "a new key version changes the HMACs or convergent ciphertexts that applications look up"
+
+func forceLookupsFields(*request, string) ([]field, error) {
+	return []field{forceField(movesLookups)}, nil
+}

@@ -40,8 +40,9 @@ var keyOperations = []*operation{
 	{
 		name: "rotate-key", permission: rbac.RotateKey, label: "Rotate", title: "Rotate key {}", planName: "key.rotate", returnURL: keyURL, command: "cryptoserve key rotate {}",
 		notice: "The key was rotated. New operations use the new version.",
-		run: func(v *request, name string, _ formValues) (outcome, error) {
-			_, err := v.api.RotateKey(v.ctx, name)
+		fields: forceLookupsFields,
+		run: func(v *request, name string, f formValues) (outcome, error) {
+			_, err := v.api.RotateKeyWith(v.ctx, name, wire.RotateRequest{Force: f.forced()})
 			return outcome{}, err
 		},
 	},

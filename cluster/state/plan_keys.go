@@ -191,6 +191,7 @@ func keepOfContext(next, current *entity.Context) {
 
 func copyRotationPeriod(next, from *entity.Context) {
 	next.RotationDays = from.RotationDays
+	next.ScheduleSet = from.ScheduleSet
 	next.RotateAfter = from.RotateAfter
 	if next.Transit != nil && from.Transit != nil {
 		editTransitKey(next).RotationSeconds = from.Transit.RotationSeconds

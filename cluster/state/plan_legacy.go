@@ -249,10 +249,14 @@ func restoreUsage(p *planner, backup *keys.Usage) {
 	}
 
 	t := tablesByName[tableUsage]
-	switch current := first[keys.Usage](p.txn, tableUsage, indexID, next.Key); {
-	case current == nil:
+	current := first[keys.Usage](p.txn, tableUsage, indexID, next.Key)
+	if current == nil {
 		p.step(write{table: t, next: &next})
-	case *current.Max(&next) != *current:
-		p.step(write{t, current, current.Max(&next)})
+		return
+	}
+
+	here, there := alignLookups(p.txn, *current, next)
+	if merged := here.Max(&there); *merged != here {
+		p.step(write{t, current, merged})
 	}
 }

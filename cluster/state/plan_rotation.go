@@ -81,12 +81,15 @@ func (p *planner) rotation(table string, current any, here, there keyNumbers, o 
 
 	then := backup.Version(active.ID)
 	withdrawnHere := !active.Allows(keys.Protect, false) && !p.backup.sawChange(active.Stamps.Last())
-	needsChoice := !o.lostChanges() || then == nil || withdrawnHere || p.mayHaveLookups(active)
+	movesLookups := here.lookupVersion() != there.lookupVersion()
+	breaksLookups := movesLookups && (*here.lookup != "" || p.mayHaveLookups(active))
+	needsChoice := !o.lostChanges() || then == nil || withdrawnHere || breaksLookups
 	if needsChoice && !p.chooseRotation(tablesByName[table], current, active, later) {
 		return nil
 	}
 
 	*here.active = later.ID
+	*here.lookup = *there.lookup
 	return []write{p.retiring(active, then), p.activating(later)}
 }
 
@@ -188,7 +191,7 @@ func (p *planner) activating(v *keys.Version) write {
 	return write{tablesByName[tableVersions], current, &next}
 }
 
-// raiseMinimum applies the backup's minimum version to a key, as far as its active version allows.
+// raiseMinimum applies the backup's minimum version to a key, as far as its active version and its lookups allow.
 func (p *planner) raiseMinimum(here, there keyNumbers) {
 	active := p.versionAfter(here.tenant, *here.active)
 	later := p.backup.Tenant(here.tenant).Version(*there.active)
@@ -207,15 +210,20 @@ func (p *planner) raiseMinimum(here, there keyNumbers) {
 		}
 	}
 
-	*here.minimum = max(*here.minimum, min(minimum, active.Number))
+	needed, role := active, "is still the active version"
+	if kept := p.versionAfter(here.tenant, *here.lookup); kept != nil && kept.ID != there.lookupVersion() {
+		needed, role = kept, "still serves lookups"
+	}
+
+	*here.minimum = max(*here.minimum, min(minimum, needed.Number))
 	if *here.minimum < minimum {
 		p.reviews = append(p.reviews, func() {
 			text := "does not apply;"
 			if p.undecided[active.ID] {
 				text = awaitsChoice + "; otherwise,"
 			}
-			p.note(&p.plan.Skipped, tablesByName[tableVersions], active, fmt.Sprintf("is still the active version, so the "+
-				"backup's minimum version %s rotate its key, then raise the minimum version to %d", text, minimum))
+			p.note(&p.plan.Skipped, tablesByName[tableVersions], needed, fmt.Sprintf("%s, so the "+
+				"backup's minimum version %s rotate its key, then raise the minimum version to %d", role, text, minimum))
 		})
 	}
 }
@@ -232,6 +240,7 @@ func (p *planner) versionAfter(tenant, id string) *keys.Version {
 // rotation.
 func (p *planner) takeNumbers(table string, current any, here, next, there keyNumbers) []write {
 	*next.active = *here.active
+	*next.lookup = *here.lookup
 	p.raiseNumbers(next.newest, next.reserved, *there.newest, *there.reserved)
 
 	writes := p.rotation(table, current, next, there, backupNewer)

@@ -100,6 +100,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	next.Status = before.Status
 	next.CreatedAt = before.CreatedAt
 	next.ActiveKey = before.ActiveKey
+	next.LookupKey = before.LookupKey
 	next.Versions = before.Versions
 	next.MinimumVersion = before.MinimumVersion
 	next.Transit = before.Transit
@@ -130,6 +131,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	}
 
 	deactivate(txn, before.ActiveKey, v.CreatedAt)
+	next.LookupKey = ""
 	next.ActiveKey = v.ID
 	next.Versions = v.Number
 	put(txn, tableContexts, &next)
@@ -333,6 +335,11 @@ func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 	}
 	if out := checkNewVersion(txn, &next, &v, ctx.NextVersion()); out.Refused != 0 {
 		return out
+	}
+
+	next.LookupKey = ""
+	if c.KeepLookups {
+		next.LookupKey = ctx.LookupVersion()
 	}
 
 	deactivate(txn, ctx.ActiveKey, v.CreatedAt)

@@ -43,7 +43,7 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 		return versionNotFound
 	case !validReason(txn, c.Reason) || c.At <= 0:
 		return rejection(fault.Malformed, "the reason is too long, or the time missing")
-	case c.State == keys.Suspended && v.State == keys.Deactivated && v.KeepsSigning():
+	case c.State == keys.Suspended && v.State == keys.Deactivated && (v.KeepsSigning() || keptForLookups(txn, v)):
 	case c.State == keys.Destroyed || !v.State.MayBecome(c.State):
 		return rejection(fault.KeyState, "a version that is "+v.State.String()+" cannot become "+c.State.String())
 	case c.State == keys.Active && activeKey(txn, v) != v.ID:
@@ -158,7 +158,8 @@ func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {
 		}
 
 		if before := first[keys.Usage](txn, tableUsage, indexID, u.Key); before != nil {
-			u = before.Add(u)
+			sum, more := alignLookups(txn, *before, u)
+			u = sum.Add(more)
 		}
 		shareStrings(txn, &u)
 		put(txn, tableUsage, &u)

@@ -240,6 +240,7 @@ func addTransitVersions(txn *memdb.Txn, c command.AddTransitVersions) command.Ou
 	}
 	return replace(txn, tableContexts, ctx, func(n *entity.Context) {
 		n.ActiveKey = last.ID
+		n.LookupKey = ""
 		n.Versions = last.Number
 		n.MinimumVersion = max(n.MinimumVersion, c.Minimum)
 		contextNumbers(n).raiseFloor(c.Minimum)
@@ -315,6 +316,9 @@ func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.
 
 	if c.RotationDays != nil {
 		*days = *c.RotationDays
+	}
+	if c.RotationDays != nil && c.KeyName == "" && since9(txn) {
+		ctx.ScheduleSet = ctx.Layers != nil
 	}
 	if !configureTransitProperties(&ctx, c, *numbers.newest) {
 		return transitKeyInvalid

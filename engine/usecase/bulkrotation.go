@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
@@ -77,7 +78,7 @@ func CreatedUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint3
 // StoppingVersions names the key versions that stop signing if a master key is rotated together with its keys. The
 // tenant is an ID or a name, or empty for the cluster's master key.
 func (b *Base) StoppingVersions(c *Call, tenant string) []string {
-	return b.rotatingVersions(c, tenant, func(records TenantView, v *keys.Version) bool {
+	return b.rotatingNames(c, tenant, func(records TenantView, v *keys.Version) bool {
 		k := records.NamedKey(v.KeyName)
 		return k != nil && k.Purpose == keys.PurposeSign && !v.CertifiedIn(records)
 	})
@@ -85,30 +86,52 @@ func (b *Base) StoppingVersions(c *Call, tenant string) []string {
 
 // LookupVersions is like StoppingVersions for the versions that serve lookups; see entity.ServesLookups.
 func (b *Base) LookupVersions(c *Call, tenant string, unflushed func(keyID string) keys.Usage) []string {
-	return b.rotatingVersions(c, tenant, func(records TenantView, v *keys.Version) bool {
+	return b.rotatingNames(c, tenant, func(records TenantView, v *keys.Version) bool {
 		return entity.ServesLookups(records, v, unflushed)
 	})
 }
 
-// rotatingVersions names the selected versions among those that a rotation of a master key with its keys replaces.
-func (b *Base) rotatingVersions(c *Call, tenant string, selected func(TenantView, *keys.Version) bool) []string {
+// LookupRisks returns a risk for each key that serves lookups and that a rotation of a master key with its keys replaces.
+// The tenant is as for StoppingVersions.
+func (b *Base) LookupRisks(c *Call, tenant string) (risks loss.Risks) {
 	view := b.Store.View()
+	for _, active := range b.rotatingVersions(view, tenant) {
+		records := view.Tenant(active.Tenant)
+		v := LookupVersionOf(records, active.Context, active.KeyName)
+		if !b.servesLookups(records, v) {
+			continue
+		}
+
+		for _, name := range b.versionNames(c, view, tenant, []*keys.Version{v}) {
+			risks = append(risks, movedLookups(records, v, name))
+		}
+	}
+	return risks
+}
+
+// rotatingNames names the selected versions among rotatingVersions.
+func (b *Base) rotatingNames(c *Call, tenant string, selected func(TenantView, *keys.Version) bool) []string {
+	view := b.Store.View()
+	list := slices.DeleteFunc(b.rotatingVersions(view, tenant), func(v *keys.Version) bool {
+		return !selected(view.Tenant(v.Tenant), v)
+	})
+	return b.versionNames(c, view, tenant, list)
+}
+
+// rotatingVersions returns the active versions that a rotation of a master key with its keys replaces.
+func (b *Base) rotatingVersions(view View, tenant string) (list []*keys.Version) {
 	if found := FindTenant(view, tenant); tenant != "" && found != nil {
 		tenant = found.ID
 	}
 
 	masters := view.MasterKeys()
 	now := b.Now().UnixMilli()
-	var list []*keys.Version
 	for _, t := range view.Tenants() {
-		records := view.Tenant(t.ID)
-		for v := range activeVersions(records) {
-			rotates := followsMasterKey(v) && inScope(masters, tenant, v, CreatedUnder(masters, v, now))
-			if rotates && selected(records, v) {
+		for v := range activeVersions(view.Tenant(t.ID)) {
+			if followsMasterKey(v) && inScope(masters, tenant, v, CreatedUnder(masters, v, now)) {
 				list = append(list, v)
 			}
 		}
 	}
-
-	return b.versionNames(c, view, tenant, list)
+	return list
 }

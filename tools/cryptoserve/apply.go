@@ -19,6 +19,7 @@ type applyOptions struct {
 	files       filesFlag
 	reason      string
 	dryRun, yes bool
+	force       bool
 }
 
 // applyResult is the JSON output of 'cryptoserve apply'.
@@ -54,6 +55,7 @@ confirmation on a terminal, or --yes. A change that needs approval is reported a
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print the changes without making them")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
 	cmd.Flags().StringVar(&o.reason, "reason", "", "`text` stating the reason, shown to approvers")
+	addForceFlag(cmd, &o.force, movesLookups)
 	markRequired(cmd, "file")
 	return cmd
 }
@@ -77,6 +79,8 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 			return err
 		}
 	}
+
+	plan.Force = o.force
 	pending := plan.Count(manifest.Pending)
 	failure := plan.Apply(cmd.Context(), func(c *manifest.Change) {
 		if a.output != outputJSON {

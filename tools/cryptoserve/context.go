@@ -25,24 +25,7 @@ func (a *app) contextCommand() *cobra.Command {
 			}
 			return []any{c.Name, c.Algorithm, formatName(c.Format), status, c.Version, c.KeyID, c.Description}
 		}),
-		{
-			Use: "rotate NAME", Short: "Rotate a context's key",
-			Long: `Create a new active key version for a context. Existing ciphertexts can still be
-decrypted; 'cryptoserve rewrap' re-encrypts them under the new version.`,
-			Example: "  cryptoserve context rotate user-pii",
-			RunE: func(cmd *cobra.Command, args []string) error {
-				r, err := call(cmd.Context(), a, withArg((*client.Client).Rotate, args[0]))
-				if err != nil {
-					return err
-				}
-				if r.Warning != "" {
-					a.warn([]string{r.Warning})
-				}
-
-				view := table{{"context", r.Context}, {"version", r.Version}, {"key id", r.KeyID}, {"previous key id", r.Previous}}
-				return a.print(r, view.addIfSet("its message keys expire", r.MessageKeysExpireAt))
-			},
-		},
+		a.contextRotateCommand(),
 		{
 			Use: "show NAME", Short: "Show a context",
 			Long: `Show a context and its key versions, newest first. The output also lists the requirements
@@ -111,6 +94,9 @@ func contextView(c wire.ContextDetail) table {
 		{"name", c.Name}, {"description", c.Description}, {"algorithm", c.Algorithm}, {"format", formatName(c.Format)}, {"derivation", c.Derivation},
 		{"status", contextStatus(&c.Context)}, {"enforcement", c.AlgorithmPolicy.Enforcement}, {"key id", c.KeyID}, {"rotation days", c.RotationDays},
 		{"self-service", c.SelfService}, {"consistency", c.Consistency}, {"client key seconds", c.ClientKeySeconds}, {"revision", c.Revision},
+	}
+	if c.LookupVersion != 0 {
+		view = append(view, []any{"lookup version", c.LookupVersion})
 	}
 	if c.Blocked != "" {
 		view = append(view, table{{"blocked", c.Blocked}, {"next step", "an administrator can list the fixes with 'cryptoserve fips check'"}}...)
@@ -258,13 +244,14 @@ Without any of these flags, the mode is enforce, and only --layers can add requi
 
 func (a *app) contextChangeCommand() *cobra.Command {
 	var o contextOptions
+	var force bool
 	cmd := &cobra.Command{
 		Use: "change NAME", Short: "Update a context",
 		Long: `Update the settings given by flags and leave the others unchanged. If the context was
 modified concurrently, nothing is changed and the exit code is 5.
 
 Changing the algorithm or format creates a new key version. Existing ciphertexts can still
-be decrypted.`,
+be decrypted. If the key serves lookups, such a change needs --force.`,
 		Example: `  cryptoserve context change invoices --rotation-days 90
   cryptoserve context change invoices --layers invoices.json --enforcement enforce`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -288,6 +275,8 @@ be decrypted.`,
 				if layers != nil {
 					o.Layers = layers
 				}
+
+				o.Force = force
 				changed, err := c.ChangeContext(ctx, args[0], o.ChangeContextRequest)
 				a.warn(changed.Warnings)
 				return changed, err
@@ -295,6 +284,7 @@ be decrypted.`,
 		},
 	}
 	o.register(cmd)
+	addForceFlag(cmd, &force, movesLookups)
 	return cmd
 }
 

@@ -31,16 +31,7 @@ func (a *app) keyCommand() *cobra.Command {
 				return k, err
 			}, keyView),
 		},
-		&cobra.Command{
-			Use: "rotate NAME", Short: "Rotate a named key",
-			Long: `Create a new active version of a named key. Older versions can still verify and decrypt. To
-rotate an adopted key, use 'cryptoserve key adopt' with the same name and a new key pair.
-A certified version keeps signing until you run 'key withdraw'.`,
-			Example: "  cryptoserve key rotate invoices",
-			RunE: func(cmd *cobra.Command, args []string) error {
-				return a.printNewVersion(call(cmd.Context(), a, withArg((*client.Client).RotateKey, args[0])))
-			},
-		},
+		a.keyRotateCommand(),
 		a.requireConfirmation("key.disable", false, targetFromArg, &cobra.Command{
 			Use: "disable NAME", Short: "Disable a named key",
 			Long:    `Block all use of a named key until it is enabled. No versions are deleted.`,

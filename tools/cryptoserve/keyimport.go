@@ -28,6 +28,7 @@ func (a *app) keyImportCommand() *cobra.Command {
 	var o keyOptions
 	var file keyFileOption
 	var publicFile string
+	var force bool
 	cmd := &cobra.Command{
 		Use: "import NAME FILE --context CONTEXT --algorithm ALGORITHM", Short: "Import an existing key",
 		Long: `Import a key from FILE ("-" for standard input). If NAME already exists, the key becomes
@@ -65,12 +66,13 @@ function, the restriction still applies after the import.`,
 			}
 			defer clear(key)
 			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Key, error) {
-				return sendKey(ctx, c, o.CreateKeyRequest, key, public)
+				return sendKey(ctx, c, o.CreateKeyRequest, key, public, force)
 			}, keyView)
 		},
 	}
 	o.register(cmd)
 	file.encoding.register(cmd)
+	addForceFlag(cmd, &force, movesLookups)
 	cmd.Flags().StringVar(&file.passwordFile, "password-file", "", "`file` with the password of an encrypted private key")
 	cmd.Flags().StringVar(&publicFile, "public", "", "PEM `file` with the public key of an HSM-protected "+
 		"elliptic-curve key")
@@ -80,7 +82,7 @@ function, the restriction still applies after the import.`,
 // sendKey imports a raw or PKCS#8 key. It asks the appliance for a temporary key pair, wraps the key under that
 // pair's public key, and uploads the result. If the import fails, sendKey deletes the temporary key pair immediately.
 func sendKey(
-	ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, key []byte, public string,
+	ctx context.Context, c *client.Client, spec wire.CreateKeyRequest, key []byte, public string, force bool,
 ) (wire.Key, error) {
 	if public == "" && spec.Protection == protectionHSM {
 		public = publicPEM(key)
@@ -92,7 +94,9 @@ func sendKey(
 	wrapped, err := wrapForImport(pair, key)
 	var imported wire.Key
 	if err == nil {
-		imported, err = c.ImportKey(ctx, pair.ImportID, wire.ImportKeyRequest{CreateKeyRequest: spec, WrappedKey: wrapped, PublicKey: public})
+		imported, err = c.ImportKey(ctx, pair.ImportID, wire.ImportKeyRequest{
+			CreateKeyRequest: spec, WrappedKey: wrapped, PublicKey: public, Force: force,
+		})
 	}
 	if err != nil {
 		_ = c.DropImport(ctx, pair.ImportID) // best effort: the key pair expires anyway

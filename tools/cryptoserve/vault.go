@@ -26,7 +26,7 @@ func (a *app) vaultCommand() *cobra.Command {
 }
 
 func (a *app) vaultImportCommand() *cobra.Command {
-	var dryRun bool
+	var dryRun, force bool
 	cmd := &cobra.Command{
 		Use: "import FILE...", Short: "Import transit keys from their backups",
 		Long: `Import transit keys from Vault or OpenBao. Each FILE ("-" for standard input) holds one
@@ -50,10 +50,11 @@ the appliance generates. --timeout applies to each request.`,
 			if i := slices.Index(args, "-"); i >= 0 && slices.Contains(args[i+1:], "-") {
 				return commandUsageError(cmd, `standard input ("-") can be named only once`)
 			}
-			return a.importVault(cmd.Context(), args, dryRun)
+			return a.importVault(cmd.Context(), args, dryRun, force)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the backups and show the result without importing them")
+	addForceFlag(cmd, &force, movesLookups)
 	return cmd
 }
 
@@ -86,7 +87,7 @@ func (f backupFile) wrap(err error) error {
 	return fmt.Errorf("%s: key %s: %w", f.name, stripControlChars(f.key.Name), err)
 }
 
-func (a *app) importVault(ctx context.Context, names []string, dryRun bool) error {
+func (a *app) importVault(ctx context.Context, names []string, dryRun, force bool) error {
 	files, err := a.readBackups(ctx, names)
 	defer func() {
 		for _, f := range files {
@@ -100,7 +101,7 @@ func (a *app) importVault(ctx context.Context, names []string, dryRun bool) erro
 	if err != nil {
 		return err
 	}
-	upload := transitUpload{app: a, client: c}
+	upload := transitUpload{app: a, client: c, force: force}
 	if err := upload.open(ctx); err != nil {
 		return err
 	}

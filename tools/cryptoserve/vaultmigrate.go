@@ -22,6 +22,7 @@ var errMigrationIncomplete = errors.New("some items are not carried over; see th
 func (a *app) vaultMigrateCommand() *cobra.Command {
 	var dryRun, recreate, update, yes bool
 	var renames []string
+	var force bool
 	cmd := &cobra.Command{
 		Use: "migrate [MOUNT...]", Short: "Copy KV secrets and transit keys from a server",
 		Long: `Copy the KV secrets and exportable transit keys of a Vault or OpenBao server, and verify
@@ -52,7 +53,7 @@ code is 6 if anything is not carried over. --timeout applies to each request.
   cryptoserve vault migrate --rename kv=legacy --rename 'transit-eu/*=transit-eu/eu-*'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m := &migration{
-				app: a, recreate: recreate, update: update, adopt: update && yes,
+				app: a, recreate: recreate, update: update, adopt: update && yes, force: force,
 				stores: map[string]wire.SecretStore{}, listed: map[string]destination{},
 			}
 			m.report = migrationReport{
@@ -66,6 +67,7 @@ code is 6 if anything is not carried over. --timeout applies to each request.
 	cmd.Flags().StringArrayVar(&renames, "rename", nil, "`from=to` as MOUNT=STORE or MOUNT/NAME=MOUNT/NEW (repeatable)")
 	cmd.Flags().BoolVar(&update, "update", false, "apply changes at the source to earlier copies")
 	cmd.Flags().BoolVar(&yes, "yes", false, "also update copies that have no recorded source, without asking")
+	addForceFlag(cmd, &force, movesLookups)
 	return cmd
 }
 
@@ -94,6 +96,8 @@ type migration struct {
 	mu       sync.Mutex // guards the fields below
 	report   migrationReport
 	progress time.Time // of the last progress message
+
+	force bool // adds versions to keys that serve lookups
 }
 
 func (m *migration) run(ctx context.Context, paths, renames []string) error {

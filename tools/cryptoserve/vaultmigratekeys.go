@@ -112,7 +112,9 @@ func (m *migration) openUpload(ctx context.Context) error {
 		return nil
 	}
 
-	upload := &transitUpload{app: m.app, client: m.client, keepDeleted: !m.recreate, update: m.update, adopt: m.adopt}
+	upload := &transitUpload{
+		app: m.app, client: m.client, keepDeleted: !m.recreate, update: m.update, adopt: m.adopt, force: m.force,
+	}
 	if err := upload.open(ctx); err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ type transitUpload struct {
 	// keepDeleted rejects a key whose name belongs to a deleted one.
 	keepDeleted   bool
 	update, adopt bool // as in migration
+	force         bool
 }
 
 func (u *transitUpload) open(ctx context.Context) (err error) {
@@ -150,7 +151,7 @@ func (u *transitUpload) send(
 		Name: k.Name, Type: k.Type, Derived: k.Derived, ConvergentEncryption: k.Convergent,
 		DeletionAllowed: k.DeletionAllowed, MinDecryptionVersion: k.MinDecryptionVersion, DryRun: dryRun,
 		KeepDeleted: u.keepDeleted, MinEncryptionVersion: k.MinEncryptionVersion,
-		Source: f.source, SourceName: f.sourceName, Update: u.update, Adopt: u.adopt,
+		Source: f.source, SourceName: f.sourceName, Update: u.update, Adopt: u.adopt, Force: u.force,
 	}
 	for _, v := range part {
 		wrapped := wire.TransitImportVersion{Version: v.Number}

@@ -13,10 +13,7 @@ import (
 
 // keyOperations are the operations on contexts, keys and policies.
 var keyOperations = []Operation{
-	{Action: rbac.RotateContext, NonDestructive: true, plan: onContext(func(f *Facts, c *entity.Context, use string) []Effect {
-		return append([]Effect{effect("New data is encrypted with a new key version. Older versions can still decrypt "+
-			"existing data. The context is granted to %s.", use)}, f.lookupEffects(c.ActiveKey)...)
-	})},
+	{Action: rbac.RotateContext, NonDestructive: true, plan: onContext(rotateContextEffects)},
 	{Action: rbac.DisableContext, plan: onContext(func(f *Facts, c *entity.Context, use string) []Effect {
 		return slices.Concat([]Effect{effect("All requests in the context are denied until it is enabled again. "+
 			"No data is lost. The context is granted to %s.", use)},
@@ -29,15 +26,7 @@ var keyOperations = []Operation{
 		return slices.Concat(f.minimumVersionEffects(versions), f.lateWriteEffects(replaced...),
 			f.keyCallerEffects("context:"+c.Name), f.namesakeEffects(c.Name, nil))
 	})},
-	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
-		if k.Adopted {
-			return []Effect{effect("The request will be rejected because the key is adopted. To rotate it, adopt " +
-				"another key pair under the same name.")}
-		}
-		return slices.Concat([]Effect{effect("New operations use a new key version. Applications that store the public key " +
-			"need the new one. Older versions can still verify and decrypt existing data.")},
-			f.signingEffects(k), f.lookupEffects(k.ActiveKey))
-	})},
+	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(rotateKeyEffects)},
 	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		return slices.Concat([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
 			"The key is available to %s.",
@@ -355,13 +344,4 @@ func planDeletePolicy(f *Facts, name string) (*Plan, error) {
 	}
 	return newPlan(p.Name, effect("The policy stops applying in %s. To test the effect first, disable the policy "+
 		"instead, which can be undone.", where)), nil
-}
-
-// lookupEffects warns of the rotation of a version that serves lookups. The warning is left out of the digest, because
-// it depends on usage that only this node may have seen.
-func (f *Facts) lookupEffects(keyID string) []Effect {
-	if !entity.ServesLookups(f.Tenant, f.Tenant.Version(keyID), f.Unflushed) {
-		return nil
-	}
-	return []Effect{{Text: "This key may serve lookups: " + entity.LookupWarning + "."}}
 }

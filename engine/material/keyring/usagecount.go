@@ -22,6 +22,8 @@ type UsageCounter struct {
 	protected, processed     atomic.Uint64 // each batch item counts as one operation
 	lastProtect, lastProcess atomic.Int64  // Unix milliseconds, updated once a second; a flush does not reset them
 	macs                     atomic.Bool   // see keys.Usage.MACs
+	lastLookup               atomic.Int64  // see keys.Usage.LastLookup
+	lookupChecked            atomic.Int64  // when NoteLookup last read the replicated state
 }
 
 // usageCounters holds the counters of each key version that this node has used.
@@ -106,13 +108,6 @@ func (s *Service) CounterOf(v *keys.Version) *UsageCounter { return s.counters.f
 // UnflushedUsage returns the counts of a key version that this node has not committed yet.
 func (s *Service) UnflushedUsage(keyID string) keys.Usage { return s.counters.unflushed(keyID) }
 
-// NoteMAC records that the version has computed a MAC.
-func (u *UsageCounter) NoteMAC() {
-	if !u.macs.Load() { // avoids cache line contention
-		u.macs.Store(true)
-	}
-}
-
 // LocalUsage implements entity.RestoreOptions.LocalUsage.
 func (s *Service) LocalUsage(keyID string) keys.Usage {
 	found, ok := s.counters.byKey.Load(keyID)
@@ -159,6 +154,7 @@ func (s *Service) FlushUsage(ctx context.Context) error {
 	defer s.counters.flush.Unlock()
 	s.UpdateCoarseNow()
 	var usage []keys.Usage
+	tracksLookups := s.store.View().Cluster().Since9()
 	revision := usecase.KeyRevision(s.store.View())
 	unchanged := revision == s.counters.revision
 	s.counters.revision = revision
@@ -174,6 +170,10 @@ func (s *Service) FlushUsage(ctx context.Context) error {
 		}
 		if now := u.read(func(n *atomic.Uint64) uint64 { return n.Swap(0) }); now.Protected+now.Processed > 0 {
 			now.MACs = u.macs.Load()
+			if tracksLookups {
+				now.LastLookup = u.lastLookup.Load()
+				now.TracksLookups = true
+			}
 			usage = append(usage, now)
 		}
 		return true

@@ -24,6 +24,7 @@ type Keyring interface {
 	Reacquire(h *keyring.CachedKey[sensitive.Bytes]) bool
 	EvictKey(keyID string)
 	CounterOf(v *keys.Version) *keyring.UsageCounter
+	NoteLookup(ctx context.Context, counter *keyring.UsageCounter, v *keys.Version, isMAC bool)
 	CountProcess(v *keys.Version)
 	CountProtect(counter *keyring.UsageCounter, n uint64)
 }

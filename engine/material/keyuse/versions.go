@@ -103,21 +103,20 @@ func (s *Service) DEKFor(ctx context.Context, plan *Plan, version *keys.Version)
 	return key, nil
 }
 
-// LookupVersion returns the key version with the given number, or the active version for 0, if it may compute MACs or
-// convergent ciphertexts.
+// LookupVersion returns the key version with the given number, or for 0 the one that serves lookups, if it may compute
+// MACs or convergent ciphertexts.
 //
 // A deactivated version is accepted when the caller selects it by number, because a lookup in a blind index must
 // compute the stored value again. A compromised version is never accepted.
 func (p *Plan) LookupVersion(number uint32) (*keys.Version, error) {
 	if number == 0 {
-		return p.ActiveVersion()
+		return p.versionForLookups()
 	}
 	v, err := p.NumberedVersion(number)
 	if err != nil {
 		return nil, err
 	}
-	if !v.Allows(keys.Process, false) || v.Number < p.TransitKey().Minimum() ||
-		v.Number < p.TransitKey().MinEncryption() {
+	if !p.mayLookUp(v) {
 		return nil, fault.New(fault.KeyState, "engine.key", fmt.Sprintf("version %d of key %q is not usable; check "+
 			"the version's state and the key's minimum version", number, p.TransitKey().Name())).ForKey(v.ID)
 	}

@@ -347,3 +347,8 @@ func listWithNoun(one, many string, items []string) string {
 	}
 	return one + " " + strings.Join(items, ", ")
 }
+
+// IsRotationPeriod reports whether some classification yields a key rotation period, in days.
+func IsRotationPeriod(days uint32) bool {
+	return days == 30 || days == frameworkDays || days == 180 || days == 365
+}

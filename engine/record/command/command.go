@@ -38,6 +38,8 @@ type CreateContext struct {
 // Version.Number must be exactly one more than the context's newest, so a concurrent rotation causes a conflict.
 type RotateContext struct {
 	Version keys.Version `cbor:"1,keyasint"`
+	// KeepLookups leaves lookups on the version that serves them now; see entity.Context.LookupKey.
+	KeepLookups bool `cbor:"2,keyasint,omitempty" since:"9"`
 }
 
 // CreateApplication adds an application. Its ID must be unused, and each granted context must exist in its tenant.

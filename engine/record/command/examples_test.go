@@ -29,7 +29,7 @@ var examples = [len(kinds)]Command{
 			Algorithm: algs.AES256GCM, Bits: 256, Salt: fill(32, 4), CreatedAt: 1760000000002,
 		},
 	},
-	4: RotateContext{keys.Version{
+	4: RotateContext{Version: keys.Version{
 		ID: "key_user-pii_fedcba9876543210", Tenant: "ten_0123456789abcdef", Context: "user-pii", Number: 2, State: keys.Active,
 		Algorithm: algs.AES256GCM, Bits: 256, Salt: fill(32, 5), CreatedAt: 1760000000003, DeactivatedAt: 1, Leased: 2,
 	}},

@@ -1,6 +1,13 @@
 package entity
 
-import "cryptoserve/engine/record/keys"
+import (
+	"cmp"
+
+	"cryptoserve/engine/record/classify"
+	"cryptoserve/engine/record/keys"
+)
+
+// A lookup is a request for an HMAC or convergent ciphertext that names no key version. Clients find rows by the result.
 
 // LookupWarning describes the effect of rotating a key for which ServesLookups is true.
 const LookupWarning = "a rotation changes HMACs and convergent ciphertexts, so lookups that select no key version miss " +
@@ -10,6 +17,34 @@ const LookupWarning = "a rotation changes HMACs and convergent ciphertexts, so l
 type LookupRecords interface {
 	Context(name string) *Context
 	Usage(keyID string) *keys.Usage
+}
+
+// LookupVersion returns the ID of the version that serves the lookups of the context's own key.
+func (c *Context) LookupVersion() string { return cmp.Or(c.LookupKey, c.ActiveKey) }
+
+// HasDefaultSchedule reports whether RotationDays may come from a data classification, and not from a user. Records from
+// before cluster protocol version 9 do not tell, and clients repeat the period when they change the classification. So
+// every period that a classification can yield counts as a default, unless ScheduleSet is set.
+func (c *Context) HasDefaultSchedule() bool {
+	return c.Layers != nil && !c.ScheduleSet && classify.IsRotationPeriod(uint32(c.RotationDays))
+}
+
+// IsConvergent reports whether a version, which may be nil, computes convergent ciphertexts.
+func IsConvergent(tenant LookupRecords, v *keys.Version) bool {
+	return v != nil && v.TransitFormat && tenant.Context(v.Context).Convergent()
+}
+
+// LastLookup returns when a version, which may be nil, last served a lookup, in Unix milliseconds, or 0 if it never has.
+func LastLookup(tenant LookupRecords, v *keys.Version) int64 {
+	if v == nil {
+		return 0
+	}
+
+	usage := tenant.Usage(v.ID)
+	if usage == nil {
+		return 0
+	}
+	return usage.WithLookups(IsConvergent(tenant, v)).LastLookup
 }
 
 // ServesLookups reports whether clients may find rows by the outputs of a version, which may be nil: it is convergent,
@@ -25,12 +60,4 @@ func ServesLookups(tenant LookupRecords, v *keys.Version, unflushed func(keyID s
 	usage := tenant.Usage(v.ID)
 	recorded := usage != nil && usage.MACs
 	return recorded || unflushed(v.ID).MACs
-}
-
-// LookupWarnings returns the warning for the rotation of a version that serves lookups, and otherwise nil.
-func LookupWarnings(tenant LookupRecords, v *keys.Version, unflushed func(keyID string) keys.Usage) []string {
-	if !ServesLookups(tenant, v, unflushed) {
-		return nil
-	}
-	return []string{"this key may serve lookups: " + LookupWarning}
 }

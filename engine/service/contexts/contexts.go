@@ -23,6 +23,20 @@ type ContextInfo struct {
 	Source *entity.ImportSource
 	// Blocked is why this node's FIPS policy allows no encryption in the context, or "".
 	Blocked string
+	// LookupVersion is the number of the replaced version that still serves lookups, or 0.
+	LookupVersion uint32
+}
+
+func (s *Service) contextInfo(tenant usecase.TenantView, c *entity.Context) ContextInfo {
+	info := ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey), Blocked: s.blocked(c)}
+	if c.LookupKey == "" {
+		return info
+	}
+
+	if kept := tenant.Version(c.LookupKey); kept != nil {
+		info.LookupVersion = kept.Number
+	}
+	return info
 }
 
 // ListedContext is a context in a list.
@@ -67,7 +81,7 @@ func (s *Service) contexts(c *usecase.Call, part usecase.Range) (usecase.List[Li
 		}
 		return c.Name
 	}), func(c *entity.Context) ContextInfo {
-		info := ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey), Blocked: s.blocked(c)}
+		info := s.contextInfo(tenant, c)
 		if subject.Kind != rbac.KindApplication {
 			info.Source = importSource(c)
 		}
@@ -95,7 +109,6 @@ type RotateResult struct {
 	Previous string
 	// MessageKeysExpire is when applications stop writing under the previous version, or 0 if they hold no message keys.
 	MessageKeysExpire int64
-	Warnings          []string
 }
 
 // RotateContext creates a new active key version for a context. Existing ciphertexts stay readable. Of two concurrent
@@ -108,7 +121,17 @@ func (s *Service) RotateContext(ctx context.Context, c *usecase.Call, name strin
 var ErrAlreadyRotated = fault.New(fault.Conflict, "engine.rotate", "the key has already been rotated")
 
 // RotateFrom rotates a context's key. If the "from" argument is not empty, it must be the ID of the active version.
+// Lookups move to the new version.
 func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from string) (RotateResult, error) {
+	return s.rotate(ctx, c, name, from, false)
+}
+
+// RotateUnasked is like RotateFrom for a default schedule or a message limit, which leave lookups on their version.
+func (s *Service) RotateUnasked(ctx context.Context, c *usecase.Call, name, from string) (RotateResult, error) {
+	return s.rotate(ctx, c, name, from, true)
+}
+
+func (s *Service) rotate(ctx context.Context, c *usecase.Call, name, from string, unasked bool) (RotateResult, error) {
 	r := c.Begin(rbac.RotateContext)
 	r.Context = name
 	var out RotateResult
@@ -129,10 +152,7 @@ func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from st
 		}
 		r.KeyID, r.Algorithm = v.ID, string(v.Algorithm)
 		out = RotateResult{Context: name, Version: v, Previous: record.ActiveKey, MessageKeysExpire: record.MessageKeysExpire(v.CreatedAt)}
-
-		tenant := s.store.View().Tenant(c.Subject.Tenant)
-		out.Warnings = entity.LookupWarnings(tenant, tenant.Version(record.ActiveKey), s.keyring.UnflushedUsage)
-		return command.RotateContext{Version: *v}, nil
+		return command.RotateContext{Version: *v, KeepLookups: unasked && s.keepsLookups(record)}, nil
 	})
 	if err != nil {
 		return RotateResult{}, err

@@ -186,8 +186,7 @@ func (s *Service) reloadContext(c *usecase.Call, name string) (ContextDetail, er
 	if err != nil { // deleted concurrently
 		return ContextDetail{}, err
 	}
-	version := s.store.View().Tenant(record.Tenant).Version(record.ActiveKey)
-	return s.contextDetail(c.Subject, ContextInfo{Record: record, Version: version, Blocked: s.blocked(record)}), nil
+	return s.contextDetail(c.Subject, s.contextInfo(s.store.View().Tenant(record.Tenant), record)), nil
 }
 
 // SetContextDisabled disables or enables a context. A disabled context allows neither encryption nor decryption.

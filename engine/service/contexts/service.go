@@ -19,7 +19,6 @@ type Keyring interface {
 		ctx context.Context, v *keys.Version, generate func(algs.Name) (public, private []byte, err error),
 	) error
 	Generation(tenant string) uint32
-	UnflushedUsage(keyID string) keys.Usage
 }
 
 // HSM is the part of keyring.HSM that the service uses.
@@ -48,8 +47,10 @@ type Service struct {
 
 // New returns a Service.
 func New(base *usecase.Base, d Deps) *Service {
-	return &Service{
+	s := &Service{
 		base: base, store: base.Store, now: base.Now, admission: usecase.NewAdmission(base), hsm: d.HSM,
 		fips: d.FIPS, keyring: d.Keyring,
 	}
+	s.guardLookups()
+	return s
 }

@@ -125,7 +125,7 @@ func (s *Service) rotateByCount(ctx context.Context, v *keys.Version) {
 	if v.KeyName != "" {
 		_, err = s.namedKeys.RotateFrom(ctx, call, v.KeyName, v.ID, nil)
 	} else {
-		_, err = s.contexts.RotateFrom(ctx, call, v.Context, v.ID)
+		_, err = s.contexts.RotateUnasked(ctx, call, v.Context, v.ID)
 	}
 	if err != nil {
 		s.log.Warn("failed to rotate key near its message limit", "key_id", v.ID, "error", err)

@@ -47,7 +47,7 @@ func (s *Service) MAC(ctx context.Context, c *usecase.Call, in *MACRequest) (MAC
 // MACKey is the key of a MAC request.
 type MACKey struct {
 	Find    keyuse.KeyFinder
-	Version uint32 // 0 selects the active version
+	Version uint32 // 0 selects the version that serves lookups
 	Sum     func(ctx context.Context, v *keys.Version, message []byte) ([]byte, error)
 }
 
@@ -164,6 +164,10 @@ func (s *Service) MACItems(
 				return MACBatchResult{}, o.Err
 			}
 		}
+
+		if key.Version == 0 && out.Failed() < len(items) {
+			s.keyUse.NoteLookup(ctx, p, v, true)
+		}
 		if err := s.base.RenewLease(ctx, c, p.Strict()); err != nil {
 			return MACBatchResult{}, err
 		}
@@ -172,7 +176,6 @@ func (s *Service) MACItems(
 			return MACBatchResult{}, err
 		}
 		if !again {
-			p.Counter.NoteMAC()
 			s.keyUse.CountUses(p, v, len(items)-out.Failed())
 			return out, nil
 		}

@@ -143,9 +143,12 @@ func (s *Service) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, rea
 		if s.versionInfo(tenant, v).Active {
 			state = keys.Active
 		}
+
+		owner := tenant.Context(v.Context)
+		keptForLookups := owner != nil && owner.LookupKey == v.ID
 		return command.SetVersionState{
 			Tenant: v.Tenant, Key: v.ID, State: state, At: s.now().UnixMilli(), Reason: reason,
-			Resume: v.Certified && state == keys.Deactivated,
+			Resume: (v.Certified || keptForLookups) && state == keys.Deactivated,
 		}, nil
 	})
 }

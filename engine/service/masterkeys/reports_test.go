@@ -124,21 +124,6 @@ func TestRotationWarnsOfLookupsAndIsReported(t *testing.T) {
 	computeHMAC := func() {
 		f.Check(testbed.ErrorOf(f.Engine.Transit.HMAC(ctx, testbed.CallOf(app), &transit.HMACRequest{Key: "t-index"})))
 	}
-	warns := func(warnings []string) bool { return strings.Contains(strings.Join(warnings, " "), "lookups") }
-
-	for name, want := range map[string]bool{"t-index": true, "t-plain": false} {
-		computeHMAC()
-		byAdmin, err := f.Engine.Contexts.RotateContext(ctx, f.Owner(), name)
-		f.Check(err)
-
-		computeHMAC()
-		byApplication, err := f.Engine.Transit.RotateKey(ctx, testbed.CallOf(app), name)
-		f.Check(err)
-
-		if warns(byAdmin.Warnings) != want || warns(byApplication.Warnings) != want {
-			t.Errorf("%s: got %q and %q, want a warning: %t", name, byAdmin.Warnings, byApplication.Warnings, want)
-		}
-	}
 
 	computeHMAC()
 	if got := f.rotateFully(masterkeys.RotationSpec{}).Warnings; got != nil || f.hasNotice(membership.CodeKeysRotated) {

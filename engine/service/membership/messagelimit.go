@@ -16,13 +16,13 @@ const (
 )
 
 const messageLimitAdvice = "Run 'cryptoserve cluster status' for the keys. Have their clients send key_version in lookups. " +
-	"An admin of the tenant can then run 'cryptoserve context rotate NAME' and migrate the stored values."
+	"An admin of the tenant can then run 'cryptoserve context rotate NAME --force' and migrate the stored values."
 
 const acceptOveruseAdvice = " If the keys will never encrypt 2^32 distinct values, you can accept this finding instead."
 
 // messageLimitNotices reports the keys that are near their message limit and whose rotation would break equality
-// lookups. A convergent key waits for an administrator. Any other key uses random nonces and has to rotate, so that
-// rotation is announced if it will change HMACs. The details hold counts, so that another key ends an acceptance.
+// lookups. A convergent key waits for an administrator. Any other key uses random nonces and has to rotate, which
+// changes its HMACs before cluster protocol version 9. The details hold counts, so that another key ends an acceptance.
 func messageLimitNotices(view usecase.View, visible func(tenant string) bool) (list []nodes.Notice) {
 	var near, overused []string
 	for _, v := range view.VersionsNearMessageLimit() {
@@ -40,11 +40,11 @@ func messageLimitNotices(view usecase.View, visible func(tenant string) bool) (l
 		name := tenant.Record().Name + " (" + id + ")"
 
 		convergent := v.TransitFormat && c.Convergent()
-		usage := tenant.Usage(v.ID)
+		changesHMACs := !view.Cluster().Since9() && entity.LastLookup(tenant, v) != 0
 		switch {
 		case convergent && v.Leased >= keys.RotateAt:
 			overused = append(overused, name)
-		case convergent, usage != nil && usage.MACs:
+		case convergent, changesHMACs:
 			near = append(near, name)
 		}
 	}
@@ -60,7 +60,8 @@ func messageLimitNotices(view usecase.View, visible func(tenant string) bool) (l
 		list = append(list, nodes.Notice{
 			Code: CodeMessageLimitNear, Names: near, NextStep: messageLimitAdvice,
 			Detail: fmt.Sprintf("Keys that serve equality lookups have used at least 60%% of their message limit (keys: %d). "+
-				"A convergent key needs a planned rotation. Any other key rotates at 80%%, which changes its HMACs.", len(near)),
+				"A convergent key needs a planned rotation. Any other key rotates at 80%%, which changes its HMACs unless "+
+				"the upgrade is finalized first.", len(near)),
 		})
 	}
 	return list

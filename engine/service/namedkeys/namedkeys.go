@@ -137,17 +137,7 @@ func (s *Service) NewNamedKeyVersion(o *keys.NamedKey, number uint32) *keys.Vers
 
 // RotateKey creates a new active version of a named key. Older versions can still process existing data.
 func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (KeyInfo, error) {
-	var warnings []string
-	tenant := s.store.View().Tenant(c.Tenant())
-	if k := tenant.NamedKey(name); k != nil {
-		warnings = entity.LookupWarnings(tenant, tenant.Version(k.ActiveKey), s.keyring.UnflushedUsage)
-	}
-
-	info, err := s.RotateFrom(ctx, c, name, "", nil)
-	if err == nil {
-		info.Warnings = append(info.Warnings, warnings...)
-	}
-	return info, err
+	return s.RotateFrom(ctx, c, name, "", nil)
 }
 
 var errNoLongerDue = fault.New(fault.Conflict, "engine.rotate", "the key is no longer due for rotation")
@@ -205,6 +195,11 @@ func (s *Service) AddKeyVersion(
 		expectCertified := tenant.Version(o.ActiveKey).AwaitsCertification(tenant)
 
 		v = s.NewNamedKeyVersion(o, o.NextVersion())
+		risks := s.base.Risks(ctx, c, command.RotateKey{Version: *v})
+		if err := c.RefuseRisks(risks); err != nil { // before the key generation, which may occupy the HSM
+			return nil, err
+		}
+
 		used, err := fill(o, v)
 		if err != nil {
 			return nil, err

@@ -15,7 +15,6 @@ import (
 // Keyring is the part of keyring.Service that the service uses.
 type Keyring interface {
 	TransitPropertiesOf(o *keys.NamedKey) entity.TransitKey
-	UnflushedUsage(keyID string) keys.Usage
 }
 
 // Deps holds the parts of the engine that the service uses. All are required.

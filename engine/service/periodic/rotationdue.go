@@ -5,8 +5,10 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/material/keyring"
@@ -23,6 +25,7 @@ type rotationHorizon struct {
 	newest      int64             // creation time of the newest version that is rotated by age
 	counted     []*entity.Context // rotated by usage
 	held        []*keys.Version   // due by age, but see keys.Version.HoldsSchedule
+	waiting     rotationWaits     // due by age, but the rotation could lose data
 }
 
 // holds reports whether the time alone has made no key due since the horizon was computed. h may be nil.
@@ -47,6 +50,9 @@ type rotationCheck struct {
 	enabled  bool
 	replaced func(active *keys.Version) bool // may be nil
 	horizon  rotationHorizon                 // of the keys checked so far
+
+	keepsLookups bool              // the cluster can store entity.Context.LookupKey
+	backupRisks  func() loss.Risks // evaluated at most once
 }
 
 // newRotationCheck returns nil for a tenant that is deleted or scheduled for deletion.
@@ -61,6 +67,9 @@ func (r *taskRound) newRotationCheck(view usecase.View, tenant string) *rotation
 		round: r, tenant: view.Tenant(tenant), enabled: t.Status == entity.Enabled,
 		replaced: replacedMasterKeys(view, tenant, now),
 		horizon:  rotationHorizon{from: r.clock.Earliest().UnixMilli(), until: math.MaxInt64, activation: math.MaxInt64},
+
+		keepsLookups: view.Cluster().Since9(),
+		backupRisks:  sync.OnceValue(r.service.backups.RotationRisks),
 	}
 	for _, m := range view.MasterKeys() {
 		if m.ActiveAt > now {
@@ -70,20 +79,44 @@ func (r *taskRound) newRotationCheck(view usecase.View, tenant string) *rotation
 	return k
 }
 
-func (k *rotationCheck) contextDue(c *entity.Context) bool {
+// rotationCause is why a context's key is rotated now.
+type rotationCause int
+
+const (
+	notDue     rotationCause = iota
+	dueAsked                 // a user asked for it with a schedule or a master key rotation, so lookups move
+	dueUnasked               // by a default schedule or by count
+)
+
+func (k *rotationCheck) contextDue(c *entity.Context) bool { return k.contextCause(c) != notDue }
+
+func (k *rotationCheck) contextCause(c *entity.Context) rotationCause {
 	if c == nil {
-		return false
+		return notDue
 	}
 	scheduled := k.enabled && c.Status == entity.Enabled && (c.RotationDays > 0 || c.RotateAfter > 0)
 	if !scheduled && k.replaced == nil {
-		return false
+		return notDue
 	}
 	if scheduled && c.RotateAfter > 0 {
 		k.horizon.counted = append(k.horizon.counted, c)
 	}
-	active, period := k.tenant.Version(c.ActiveKey), keyref.TransitKey{Context: c}.RotationPeriod()
-	return scheduled && (k.dueByAge(active, period) || k.round.service.dueByCount(k.tenant, active, c.RotateAfter)) ||
-		k.replaced != nil && k.replaced(active)
+
+	active := k.tenant.Version(c.ActiveKey)
+	switch {
+	case k.replaced != nil && k.replaced(active):
+		return dueAsked
+	case !scheduled:
+		return notDue
+	case k.round.service.dueByCount(k.tenant, active, c.RotateAfter):
+		return dueUnasked
+	case !k.dueByAge(active, keyref.TransitKey{Context: c}.RotationPeriod()), k.awaitsUpgrade(c), k.awaitsBackup():
+		return notDue
+	case c.HasDefaultSchedule():
+		return dueUnasked
+	default:
+		return dueAsked
+	}
 }
 
 func (k *rotationCheck) keyDue(o *keys.NamedKey) bool {
@@ -110,7 +143,7 @@ func (k *rotationCheck) keyDue(o *keys.NamedKey) bool {
 		k.horizon.held = append(k.horizon.held, active)
 		return false
 	}
-	return due
+	return due && !k.awaitsBackup()
 }
 
 // reportHeld adds waiting rotations to the backlog, and logs those that did not wait in the previous round. They are not
@@ -154,6 +187,17 @@ func (k *rotationCheck) creationTime(v *keys.Version) int64 {
 	return guard.Redate(created).UnixMilli()
 }
 
+// unchangedSince reports whether no key has become due since a scan of the same records. last may be nil.
+func (k *rotationCheck) unchangedSince(last *rotationHorizon) bool {
+	if !last.holds(k.round.clock) {
+		return false
+	}
+
+	backupsRecovered := last.waiting[forBackup] > 0 && len(k.backupRisks()) == 0
+	probe := *k // leaves the horizon of k empty
+	return !backupsRecovered && !slices.ContainsFunc(last.counted, probe.contextDue)
+}
+
 // rotateDue queues the rotations that are due in a tenant. If there are none, it returns a horizon. While the records are
 // unchanged, the caller may pass that to the next call, which then avoids the scan.
 func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant string, last *rotationHorizon) *rotationHorizon {
@@ -161,10 +205,12 @@ func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant str
 	if k == nil {
 		return nil
 	}
-	if last.holds(r.clock) && !slices.ContainsFunc(last.counted, k.contextDue) {
+	if k.unchangedSince(last) {
 		r.reportHeld(last.held)
+		r.reportWaits(last.waiting, k)
 		return last
 	}
+
 	var fast, slow []any
 	for c := range k.tenant.ContextsIn(entity.Span{}) {
 		if k.contextDue(c) {
@@ -182,6 +228,7 @@ func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant str
 	}
 
 	r.reportHeld(k.horizon.held)
+	r.reportWaits(k.horizon.waiting, k)
 	if len(fast)+len(slow) == 0 {
 		return new(k.horizon) // a copy, which does not keep the view in memory
 	}
@@ -200,8 +247,12 @@ func (r *taskRound) rotation(ctx context.Context, tenant string, record any) tas
 	switch key := record.(type) {
 	case *entity.Context:
 		name, rotate = "context "+key.Name, func(k *rotationCheck) (err error) {
-			if k.contextDue(k.tenant.Context(key.Name)) {
+			switch k.contextCause(k.tenant.Context(key.Name)) {
+			case dueAsked:
 				_, err = e.contexts.RotateFrom(ctx, e.base.PeriodicCall(tenant), key.Name, key.ActiveKey)
+			case dueUnasked:
+				_, err = e.contexts.RotateUnasked(ctx, e.base.PeriodicCall(tenant), key.Name, key.ActiveKey)
+			case notDue:
 			}
 			return err
 		}

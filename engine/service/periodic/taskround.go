@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/service/nodes"
@@ -78,6 +79,9 @@ type taskRound struct {
 	clock   clock.Reading
 	spent   func() bool     // reports whether the budget is used up
 	held    map[string]bool // IDs of the versions whose rotations wait; read-only after the scan
+	// waitingRotations counts the rotations that wait because of rotationRisks. Both are read-only after the scan.
+	waitingRotations rotationWaits
+	rotationRisks    loss.Risks
 
 	mu      sync.Mutex // protects the remaining fields, the queues and the engine's taskState while workers run
 	queues  []*taskQueue
@@ -251,6 +255,8 @@ func (r *taskRound) backlog() (list []nodes.Backlog) {
 		list[row[q.kind]].Delayed += q.delayed
 	}
 	list[row[rotateTasks]].Pending += len(r.held)
+	list[row[rotateTasks]].Waiting = r.waitingRotations.total()
+	list[row[rotateTasks]].Reason = r.rotationRisks.String()
 	list[row[destroyTasks]].Waiting = len(r.waits)
 	list[row[destroyTasks]].Reason = r.waitReason()
 	return slices.DeleteFunc(list, func(b nodes.Backlog) bool { return b.Pending == 0 && b.Waiting == 0 })

@@ -96,7 +96,12 @@ func (t *message) Encrypt(ctx context.Context, m encryption.Encrypter, dst, plai
 	if m.GCM != nil {
 		return m.GCM.Seal(dst, nil, plaintext, associated), nil //nolint:gosec // G407: the AEAD generates a random nonce
 	}
-	return encryption.WrapEncryptError(m.Plan.TransitFormat(m.Version).Seal(dst, m.DEK.Key.Reveal(), t.context, plaintext, associated))
+
+	ciphertext, err := m.Plan.TransitFormat(m.Version).Seal(dst, m.DEK.Key.Reveal(), t.context, plaintext, associated)
+	if err == nil && t.isLookup(m.Plan) {
+		t.service.keyUse.NoteLookup(ctx, m.Plan, m.Version, false)
+	}
+	return encryption.WrapEncryptError(ciphertext, err)
 }
 
 func (t *message) Decrypt(

@@ -22,7 +22,7 @@ import (
 type HMACRequest struct {
 	Key     string
 	Input   []byte
-	Version uint32    // 0 selects the active version; verification uses the version that the HMAC names
+	Version uint32    // 0 selects the version that serves lookups; verification uses the one that the HMAC names
 	Hash    algs.Name // empty selects SHA-256, or the algorithm of a native MAC key
 }
 

@@ -82,6 +82,10 @@ func (s *Service) ImportKey(ctx context.Context, c *usecase.Call, in *Import) (I
 		return ImportResult{}, s.base.Finish(c, &r, err)
 	}
 	res, cmd, err := s.planTransitImport(ctx, c.Tenant(), in)
+	if err == nil && cmd != nil && in.DryRun {
+		err = c.RefuseRisks(s.base.Risks(ctx, c, cmd))
+	}
+
 	switch {
 	case err != nil:
 		err = s.base.Finish(c, &r, err)

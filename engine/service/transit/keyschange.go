@@ -139,13 +139,10 @@ func errSuspendedVersion(v *keys.Version) error {
 		fmt.Sprintf("version %d of the key is suspended; ask an administrator to resume it", v.Number))
 }
 
-// RotateKey creates a new active version of a key on behalf of an application.
+// RotateKey creates a new active version of a key on behalf of an application. As in Vault, its lookups move too.
 func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (KeyInfo, error) {
-	var lookups []string
 	info, err := s.changeTransitKey(ctx, c, rbac.RotateTransitKey, name, func(w *transitWrite) (command.Command, error) {
 		k := w.key
-		lookups = entity.LookupWarnings(w.tenant, w.tenant.Version(k.ActiveKey()), s.keyring.UnflushedUsage)
-
 		switch {
 		case k.Latest() >= k.Reserved()+keyref.MaxApplicationRotations:
 			return nil, fault.New(fault.Conflict, opTransitKey, "the key has "+strconv.Itoa(keyref.MaxApplicationRotations)+
@@ -173,7 +170,6 @@ func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (
 	}
 
 	info.Warnings = append(info.Warnings, info.RotationCapWarnings()...)
-	info.Warnings = append(info.Warnings, lookups...)
 	s.warnOfMessageKeys(&info, info.Latest())
 	return info, nil
 }

@@ -31,7 +31,6 @@ type Keyring interface {
 	SealMaterial(ctx context.Context, v *keys.Version, key, hmacKey []byte) error
 	HasMaterial(ctx context.Context, v *keys.Version, key, hmacKey []byte) (bool, error)
 	EvictKey(keyID string)
-	UnflushedUsage(keyID string) keys.Usage
 }
 
 // HSM is the part of keyring.HSM that the service uses.

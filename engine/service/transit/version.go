@@ -15,16 +15,24 @@ func unselectable(number uint32, reason string) *fault.Error {
 		"omit key_version", number, reason))
 }
 
-// requestedVersion is the key_version of a request. 0 selects the active version.
+// requestedVersion is the key_version of a request. 0 selects the active version, or the one that serves lookups.
 type requestedVersion uint32
 
 func (n requestedVersion) Requested() (number uint32, selectable bool) { return uint32(n), true }
 
+// isLookup reports whether the request computes a convergent ciphertext without naming a version.
+func (n requestedVersion) isLookup(p *keyuse.Plan) bool {
+	return n == 0 && p.NamedKey == nil && p.Context.Convergent()
+}
+
 // Version returns the key version that encrypts or signs a message, if its state and format allow that.
 func (n requestedVersion) Version(p *keyuse.Plan) (v *keys.Version, err error) {
-	if n == 0 || uint32(n) == p.Active.Number {
+	switch {
+	case n.isLookup(p):
+		v, err = p.LookupVersion(0)
+	case n == 0, uint32(n) == p.Active.Number:
 		v, err = p.ActiveVersion()
-	} else {
+	default:
 		v, err = olderVersion(p, uint32(n))
 	}
 	if err != nil {

@@ -162,9 +162,9 @@ def create_context(body: wire.CreateContextRequest) -> Request[wire.Context]:
     return Request("POST", "/api/v1/contexts", body)
 
 
-def rotate_context(context: str) -> Request[wire.RotateResponse]:
+def rotate_context(context: str, body: Optional[wire.RotateRequest] = None) -> Request[wire.RotateResponse]:
     """Rotates a context's key."""
-    return Request("POST", f"/api/v1/contexts/{one(context)}/rotate", {})
+    return Request("POST", f"/api/v1/contexts/{one(context)}/rotate", body or {})
 
 
 def algorithms() -> Request[wire.AlgorithmsResponse]:
@@ -362,9 +362,9 @@ def public_key(key: str, *, version: Optional[int] = None) -> Request[wire.Publi
     return Request("GET", f"/api/v1/keys/{one(key)}/public", query={"version": version}, repeatable=True)
 
 
-def rotate_key(key: str) -> Request[wire.Key]:
+def rotate_key(key: str, body: Optional[wire.RotateRequest] = None) -> Request[wire.Key]:
     """Rotates a named key."""
-    return Request("POST", f"/api/v1/keys/{one(key)}/rotate", {}, generates_key=True)
+    return Request("POST", f"/api/v1/keys/{one(key)}/rotate", body or {}, generates_key=True)
 
 
 def disable_key(key: str) -> Request[wire.Key]:

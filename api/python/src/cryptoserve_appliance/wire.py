@@ -67,6 +67,7 @@ class Context(TypedDict):
     consistency: str
     client_key_seconds: NotRequired[int]
     minimum_version: NotRequired[int]
+    lookup_version: NotRequired[int]
     revision: int
     transit: NotRequired[TransitProperties]
     warnings: NotRequired[list[str]]
@@ -112,6 +113,10 @@ class ContextsResponse(TypedDict):
     contexts: list[Context]
     page: NotRequired[PagePosition]
     next: NotRequired[str]
+
+
+class RotateRequest(TypedDict):
+    force: NotRequired[bool]
 
 
 class RotateResponse(TypedDict):
@@ -628,6 +633,7 @@ class ImportKeyRequest(TypedDict):
     description: NotRequired[str]
     wrapped_key: str
     public_key: NotRequired[str]
+    force: NotRequired[bool]
 
 
 class TransitImportRequest(TypedDict):
@@ -645,6 +651,7 @@ class TransitImportRequest(TypedDict):
     source_name: NotRequired[str]
     update: NotRequired[bool]
     adopt: NotRequired[bool]
+    force: NotRequired[bool]
 
 
 class TransitImportVersion(TypedDict):
@@ -2242,6 +2249,7 @@ class ContextDetail(TypedDict):
     consistency: str
     client_key_seconds: NotRequired[int]
     minimum_version: NotRequired[int]
+    lookup_version: NotRequired[int]
     revision: int
     transit: NotRequired[TransitProperties]
     warnings: NotRequired[list[str]]
@@ -2264,6 +2272,7 @@ class ChangeContextRequest(TypedDict):
     self_service: NotRequired[bool]
     consistency: NotRequired[str]
     client_key_seconds: NotRequired[int]
+    force: NotRequired[bool]
 
 
 class ExplainRequest(TypedDict):

@@ -1,0 +1,73 @@
+package periodic
+
+import (
+	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/contexts"
+)
+
+// A rotation by age waits while it could lose data. It is not a failed task, whose retry delay would also postpone a
+// rotation after an incident.
+
+// rotationWait is what a rotation by age waits for.
+type rotationWait int
+
+const (
+	forBackup rotationWait = iota
+	forUpgrade
+	rotationWaitCauses
+)
+
+// rotationWaits counts the waiting rotations by cause.
+type rotationWaits [rotationWaitCauses]int
+
+var lookupsAwaitUpgrade = loss.Risks{{
+	Evidence: "a default schedule would change lookups, which only cluster protocol version 9 can keep on their key version",
+	SafeWay:  "finalize the upgrade",
+}}
+
+// awaitsBackup reports whether a rotation by age waits because the new version might reach no backup, and counts it.
+func (k *rotationCheck) awaitsBackup() bool {
+	waits := len(k.backupRisks()) > 0
+	if waits {
+		k.horizon.waiting[forBackup]++
+	}
+	return waits
+}
+
+// awaitsUpgrade reports whether a context's rotation by age waits because it would change a lookup, and counts it.
+func (k *rotationCheck) awaitsUpgrade(c *entity.Context) bool {
+	waits := !k.keepsLookups && c.HasDefaultSchedule() && contexts.HasLookups(k.tenant, c)
+	if waits {
+		k.horizon.waiting[forUpgrade]++
+	}
+	return waits
+}
+
+// reportWaits adds a tenant's waiting rotations to the backlog, and logs each cause that the previous round did not have.
+func (r *taskRound) reportWaits(waits rotationWaits, k *rotationCheck) {
+	previous := r.service.tasks.latest.Load()
+	for cause, count := range waits {
+		if count == 0 {
+			continue
+		}
+
+		risks := lookupsAwaitUpgrade
+		if rotationWait(cause) == forBackup {
+			risks = k.backupRisks()
+		}
+
+		firstInRound := r.waitingRotations[cause] == 0
+		r.waitingRotations[cause] += count
+		if !firstInRound {
+			continue
+		}
+
+		r.rotationRisks = append(r.rotationRisks, risks...)
+		if previous == nil || previous.waitingRotations[cause] == 0 {
+			r.service.log.Warn("rotations by age wait, because data could be lost", "reason", risks.String())
+		}
+	}
+}
+
+func (w rotationWaits) total() int { return w[forBackup] + w[forUpgrade] }
