@@ -133,8 +133,22 @@ func restoreLegacyKey(p *planner, r *keys.LegacyKey) {
 	if p.leftItsName(r.Tenant, r.Context) {
 		p.hasOrphanedImports = true
 	} else if !p.isGone(tableContexts, r.Tenant, r.Context) {
-		p.mergeLegacyKey(r, func(k *keys.LegacyKey) bool { return p.add(tableLegacy, k) })
+		p.mergeLegacyKey(r, func(k *keys.LegacyKey) bool {
+			p.assumeUncountedUse(k)
+			return p.add(tableLegacy, k)
+		})
 	}
+}
+
+// assumeUncountedUse counts the restore as a use of an imported key, if the backup is from before uses were counted. The
+// key's destruction then waits as after any other use.
+func (p *planner) assumeUncountedUse(k *keys.LegacyKey) {
+	if p.backup.Cluster().Since3() {
+		return
+	}
+
+	at := max(p.fork.at, p.fork.waitFrom)
+	p.raiseUsage(keys.Usage{Key: keys.LegacyUse(k.Master, k.Context), Tenant: k.Tenant, LastProcess: at})
 }
 
 // storeFirstImport adds a context's first lost imported key to the planner's state. There are too many to store them all
@@ -247,7 +261,10 @@ func restoreUsage(p *planner, backup *keys.Usage) {
 		_, context, _ := strings.Cut(backup.Key, "/")
 		next.Key = keys.LegacyUse(p.masters[master], context)
 	}
+	p.raiseUsage(next)
+}
 
+func (p *planner) raiseUsage(next keys.Usage) {
 	t := tablesByName[tableUsage]
 	current := first[keys.Usage](p.txn, tableUsage, indexID, next.Key)
 	if current == nil {

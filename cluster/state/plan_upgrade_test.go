@@ -8,6 +8,7 @@ import (
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
 
@@ -61,6 +62,30 @@ func TestSiteRestoreStartsCountingUsesThatTheBackupLacks(t *testing.T) {
 		restored := mustRestore(backupOf(stateWithImportedKey(t, version)), NewView(empty, 1), now)
 		if got := restored.Cluster().LegacyUsesSince; got != want {
 			t.Errorf("backup at version %d: LegacyUsesSince = %d, want %d", version, got, want)
+		}
+	}
+}
+
+func TestRestoreInPlaceCountsAsAUseThatTheBackupLacks(t *testing.T) {
+	const now = 5000
+
+	for version, want := range map[uint32]int64{2: now, 3: 0} {
+		db := New()
+		statetest.MustApply(t, db, Apply, statetest.NewCluster())
+		db = finalized(NewView(db, 1))
+
+		view := func() *View { return NewView(db, 1) }
+		backup := backupOf(stateWithImportedKey(t, version))
+		if err := backup.Restore(view, entity.RestoreOptions{At: now}, proposeTo(db)); err != nil {
+			t.Fatal(err)
+		}
+
+		var got int64
+		if u := first[keys.Usage](view().txn, tableUsage, indexID, keys.LegacyUse(1, statetest.Orchard)); u != nil {
+			got = u.LastProcess
+		}
+		if got != want {
+			t.Errorf("backup at version %d: last use at %d, want %d", version, got, want)
 		}
 	}
 }
