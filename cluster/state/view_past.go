@@ -30,7 +30,7 @@ func (v *View) Past() *stamp.Past {
 		p.Seen = h.vector()
 		p.Unstamped = h.Unstamped
 		p.RenewedFrom = h.RenewedFrom
-		p.Upgraded = h.Upgrade.History == h.origin()
+		p.Upgraded = h.Upgrade.History
 		p.Reserved = h.Reserved
 	}
 	if c.BackupReview != nil {
@@ -97,7 +97,7 @@ func (v *View) Recovery() uint64 {
 
 	finalized := h.Unstamped.Covers(stamp.Stamp{History: h.origin()})
 	created := len(c.RestoredFrom) == 0 && h.origin() == historyID("created", c.ID, c.CreatedAt)
-	if finalized || created {
+	if finalized || created || stamp.IsPrecaution(h.origin()) {
 		return 0
 	}
 	return h.origin()

@@ -7,14 +7,28 @@ type RenewHistory struct {
 	History uint64 `cbor:"1,keyasint"`
 }
 
-// ForkAfterLoss is like StartHistory, for a cluster that has learned from a backup that it lost writes. Every node may
-// propose it, so it does nothing unless the state still has the given stamp.Past.Origin.
+// ForkAfterLoss is like StartHistory, for a cluster that has learned from a backup that it lost writes, or cannot rule
+// that out. Every node may propose it, so it does nothing unless the state still has the given stamp.Past.Origin.
 type ForkAfterLoss struct {
 	Origin  uint64 `cbor:"1,keyasint"`
 	History uint64 `cbor:"2,keyasint"`
 	At      int64  `cbor:"3,keyasint"`
 	// Reserved is the backup's stamp.Past.Reserved. The lost writes may include forks, whose numbers are skipped too.
 	Reserved uint64 `cbor:"4,keyasint,omitempty"`
+}
+
+// TakesVersionNumber reports whether an unwrapped command adds a version whose number a fork would skip.
+func TakesVersionNumber(c Command) bool {
+	switch c := c.(type) {
+	case RotateContext, RotateKey, AddTransitVersions, ImportSecret:
+		return true
+	case PutSecret: // a fork reserves no numbers for a secret that does not exist yet
+		return c.Version.Number > 1 || c.SecretCreatedAt != 0
+	case ChangeContext:
+		return c.Version != nil
+	default:
+		return false
+	}
 }
 
 // ConflictsWithLostWrites reports whether a command must wait until the backups have been checked for lost writes. Such
@@ -27,15 +41,13 @@ func ConflictsWithLostWrites(c Command) bool {
 	case GuardedApplication:
 		inside, _ := c.Inner()
 		return ConflictsWithLostWrites(inside)
-	case RotateContext, RotateKey, AddTransitVersions, PutSecret, ImportSecret:
+	case PutSecret:
 		return true
-	case ChangeContext:
-		return c.Version != nil
 	case DecideApproval: // the approved command may be a rotation
 		return c.Decision.Approve
 	case DestroyVersion, ShredLegacy, ShredSecrets, ExpireKMIPLocks, DeleteTenant:
 		return true
 	default:
-		return false
+		return TakesVersionNumber(c)
 	}
 }

@@ -17,8 +17,9 @@ type Past struct {
 	Seen Vector
 	// RenewedFrom is the origin of the state's history if that has been renewed, and otherwise 0.
 	RenewedFrom uint64
-	// Upgraded means that the origin was in use before protocol version 7, when a disk rollback could reuse its stamps.
-	Upgraded bool
+	// Upgraded is the history that was in use before protocol version 7, when a disk rollback could reuse its stamps.
+	// Later forks keep it.
+	Upgraded uint64
 	// Reserved is the sum of the version numbers that forks have reserved in place, from protocol version 7 on.
 	Reserved uint64
 	// Unstamped holds the stamps that stand for writes before protocol version 5, even if their count is 0.
@@ -62,18 +63,20 @@ func Doubtful(state, backup *Past) bool {
 	}
 
 	sameHistory := backup.Now.History == state.Now.History
-	beforeUpgrade := state.Upgraded && backup.Now.History == state.Origin()
+	beforeUpgrade := backup.Now.History == state.Upgraded
 	next := Stamp{History: backup.Now.History, Count: backup.Now.Count + 1}
 	mayHaveDeleted := !backup.CountsDeletions && !state.Seen.Covers(next)
 	return sameHistory || beforeUpgrade || mayHaveDeleted
 }
 
 // ProvesRollback reports whether a backup with unseen writes shows that the state's disks were rolled back since its
-// latest recovery, which has allowed for earlier losses. The backup of another site proves nothing. byOwnNode means that
-// one of the state's primary members created the backup, perhaps after it had forced a new cluster.
+// latest recovery, which has allowed for earlier losses. A precaution is no such recovery. The backup of another site
+// proves nothing. byOwnNode means that one of the state's primary members created the backup, perhaps after it had forced
+// a new cluster.
 func ProvesRollback(state, backup *Past, byOwnNode bool) bool {
 	sameSite := backup.Log.History == state.Log.History || byOwnNode
-	return sameSite && backup.Seen.Covers(Stamp{History: state.Origin()})
+	sinceRecovery := backup.Seen.Covers(Stamp{History: state.Origin()}) || IsPrecaution(state.Origin())
+	return sameSite && sinceRecovery
 }
 
 // Recorded reports whether the state has a record of creating or restoring a backup.

@@ -25,6 +25,15 @@ func NewHistory() uint64 {
 	return binary.BigEndian.Uint64(random[:]) | 1
 }
 
+// precautionMask covers the bits that are 0 in the ID of a precaution. Other IDs are odd.
+const precautionMask = 0xffff
+
+// NewPrecaution returns a random ID for a history that a cluster starts without evidence that it lost writes.
+func NewPrecaution() uint64 { return NewHistory()&^precautionMask | (precautionMask + 1) }
+
+// IsPrecaution reports whether a history ID is from NewPrecaution.
+func IsPrecaution(history uint64) bool { return history != 0 && history&precautionMask == 0 }
+
 // Stamp is a position in a history. The zero value stands for any write before protocol version 5.
 type Stamp struct {
 	History uint64 `cbor:"1,keyasint"`

@@ -15,10 +15,18 @@ func (s *Service) mayBeRolledBack() bool {
 	return !s.surveyor.checkedForRollback.Load()
 }
 
-// awaitFirstSurvey delays a command that could conflict with lost writes. If the survey forks the history, the state
-// machine rejects the command as outdated. A target that has not been listed within surveyWait blocks nothing.
+// awaitFirstSurvey delays a command that could conflict with lost writes. If the history is forked, the state machine
+// rejects the command as outdated. A target that has not been listed within surveyWait blocks nothing, but makes the
+// cluster skip version numbers.
 func (s *Service) awaitFirstSurvey(cmd command.Command) error {
-	if !s.mayBeRolledBack() || !s.surveys() || !command.ConflictsWithLostWrites(cmd) {
+	if s.surveyor.readAll.Load() || !s.surveys() || !command.ConflictsWithLostWrites(cmd) {
+		return nil
+	}
+
+	reusesNumber := func() bool {
+		return !s.surveyor.readAll.Load() && !s.surveyor.skippedNumbers.Load() && s.takesNumber(cmd)
+	}
+	if !s.mayBeRolledBack() && !reusesNumber() {
 		return nil
 	}
 	if s.store.Lease() == 0 { // the survey would be skipped
@@ -30,6 +38,10 @@ func (s *Service) awaitFirstSurvey(cmd command.Command) error {
 	// Right after a recovery, unknown backups are expected, and the protections are in place.
 	if s.mayBeRolledBack() && s.surveyor.suspect.Load() && !s.unchecked(s.review()) {
 		return errSurveying
+	}
+
+	if reusesNumber() {
+		return s.skipNumbers()
 	}
 	return nil
 }
@@ -82,3 +94,6 @@ func (f *placement) unseen() (list []*examined) {
 	}
 	return list
 }
+
+// hasUnreadable reports whether a backup that may have unseen writes could not be read.
+func (f *placement) hasUnreadable() bool { return len(f.unseen()) < len(f.reported) }

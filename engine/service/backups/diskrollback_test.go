@@ -59,13 +59,10 @@ func TestColdStartIsNoRecovery(t *testing.T) {
 	writer := k.WriteSecret("first")
 	ancestor := k.Create("local").Backup
 
-	for i, down := range []bool{true, false} {
-		k.RollBackAfter(func() {})
-		k.restart()
-		k.share.down.Store(down)
-
-		if number := k.write(writer()); int(number) != i+2 {
-			t.Errorf("got version %d, want %d", number, i+2)
+	for want := uint32(2); want <= 3; want++ {
+		k.coldStart()
+		if number := k.write(writer()); number != want {
+			t.Errorf("got version %d, want %d", number, want)
 		}
 		k.wantFinding("", "")
 	}

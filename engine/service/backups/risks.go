@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"slices"
 	"time"
 
 	"cryptoserve/engine/access/loss"
@@ -43,7 +42,7 @@ func (s *Service) backupFailure() string {
 		return "no scheduled backup has succeeded yet"
 	case schedule != nil && since(success.At, s.now()) > time.Duration(schedule.EveryMinutes)*time.Minute+backupLateAfter:
 		return "the next backup is overdue, and " + describeLastSuccess(success.At)
-	case s.lastCheck() == nil:
+	case s.lastCheck() == nil, s.targetsPending():
 		return "the latest backup has not been checked since this node started"
 	case s.missingBackup() != nil:
 		return "the latest backup cannot be retrieved"
@@ -79,7 +78,7 @@ func (s *Service) ErasureRisks() (risks loss.Risks) {
 		})
 	}
 
-	for _, place := range last.unreadable() {
+	for _, place := range unreadable(last.unread) {
 		risks = append(risks, loss.Risk{
 			Evidence: "the check for lost writes cannot read " + place,
 			SafeWay:  "make the backup target readable, or remove it from backup.targets if it is lost",
@@ -93,10 +92,4 @@ func (s *Service) ErasureRisks() (risks loss.Risks) {
 		})
 	}
 	return risks
-}
-
-// unreadable returns the places that the survey tried to read, but could not. It omits a target that only other nodes
-// have, because those nodes check it.
-func (v *survey) unreadable() []string {
-	return slices.DeleteFunc(slices.Clone(v.unread), isForeignTarget)
 }

@@ -27,7 +27,11 @@ type surveyor struct {
 	suspect atomic.Bool
 	// checkedForRollback is set once a survey has placed the backups, and forked if necessary.
 	checkedForRollback atomic.Bool
-	targets            sync.Map // availability by Target.String
+	// readAll is set once such a survey has also read every target, and every backup of which the cluster has no record.
+	readAll atomic.Bool
+	// skippedNumbers is set once skipNumbers has succeeded.
+	skippedNumbers atomic.Bool
+	targets        sync.Map // availability by Target.String
 
 	mu     sync.Mutex
 	latest surveyRun
@@ -136,7 +140,7 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	defer cancel()
 	before, recovery := s.review(), view.Recovery()
 	recovering := recovery != 0 && before.Checked != recovery
-	firstCheck := s.mayBeRolledBack() && s.surveys()
+	firstCheck := !s.surveyor.readAll.Load() && s.surveys()
 	files, unread := s.listFiles(ctx, firstCheck || recovering || len(before.Held) > 0)
 	found, err := placer.place(ctx, files, before)
 	if err != nil {
@@ -149,6 +153,9 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	}
 	if err := s.forkIfRolledBack(ctx, found.unseen(), hold); err != nil {
 		return err
+	}
+	if len(unreadable(unread)) == 0 && !found.hasUnreadable() {
+		s.surveyor.readAll.Store(true)
 	}
 	s.surveyor.checkedForRollback.Store(true)
 	if s.store.View().Recovery() != recovery {
@@ -178,7 +185,10 @@ const pendingTargets = "the targets in the cluster settings"
 // notConfigured follows the name of the schedule's target if only other nodes have it.
 const notConfigured = ", which is not configured on this node"
 
-func isForeignTarget(place string) bool { return strings.HasSuffix(place, notConfigured) }
+// unreadable returns the unread places except a target that only other nodes have, because those nodes check it.
+func unreadable(unread []string) []string {
+	return slices.DeleteFunc(slices.Clone(unread), func(place string) bool { return strings.HasSuffix(place, notConfigured) })
+}
 
 func (s *Service) targetsPending() bool {
 	return s.config.TargetsPending != nil && s.config.TargetsPending()

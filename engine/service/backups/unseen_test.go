@@ -47,18 +47,25 @@ func (s *share) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return s.Target.Get(ctx, name)
 }
 
-// dualControlStore creates the cluster with dual control.
-type dualControlStore struct{ usecase.Store }
+// editingStore edits the record with which the cluster is created.
+type editingStore struct {
+	usecase.Store
+	edit func(*entity.Cluster)
+}
 
-func (s dualControlStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+func (s editingStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
 	if create, ok := c.(command.CreateCluster); ok {
-		create.Cluster.TwoPeople = true
+		s.edit(&create.Cluster)
 		c = create
 	}
 	return s.Store.Propose(ctx, c)
 }
 
-func withDualControl(c *engine.Config) { c.Store = dualControlStore{c.Store} }
+func createdWith(edit func(*entity.Cluster)) testbed.Option {
+	return func(c *engine.Config) { c.Store = editingStore{c.Store, edit} }
+}
+
+var withDualControl = createdWith(func(c *entity.Cluster) { c.TwoPeople = true })
 
 // site is a cluster that can lose writes.
 type site struct {

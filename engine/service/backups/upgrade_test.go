@@ -157,6 +157,19 @@ func TestFailedRestoreKeepsABackupWhoseStampsWereReused(t *testing.T) {
 	k.wantFinding("backup-unseen-writes", lost)
 }
 
+func TestBackupWhoseStampsWereReusedIsKeptAfterAFork(t *testing.T) {
+	t.Parallel()
+	k := newOldSite(t, 6)
+	lost := k.lose(func() { k.addContext("lost") })
+	k.reuseStamps()
+	k.upgrade()
+	k.fork() // before any survey
+
+	k.ScheduleEvery(60)
+	k.wantFinding("backup-unseen-writes", lost)
+	k.wantRetained(true, lost)
+}
+
 // unloadable reads the history of a backup, but not its records.
 type unloadable struct{ backups.Archive }
 
