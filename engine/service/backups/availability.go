@@ -102,6 +102,7 @@ func (s *Service) fillPromptly(ctx context.Context, list *BackupList) error {
 	own, remote := s.listPromptly(ctx)
 	s.waitForSurvey(run, refreshWait)
 	err := s.listTargets(ctx, list, own, remote, s.readPromptly)
+	s.markGoneKeys(list.Backups, slices.Concat(own, remote))
 	select {
 	case <-checked:
 	case <-checking.Done():

@@ -46,6 +46,7 @@ type fileVersion struct {
 	name            string
 	bytes, modified int64
 	generations     string // master key generations in the HSM
+	goneKeys        int
 	failedRehearsal string
 }
 
@@ -226,6 +227,10 @@ func (p *checkPass) retrieve(ctx context.Context, run *entity.BackupRun) (keys.I
 		}
 		failed = l.err
 	}
+	if !known && p.f.targetsPending() { // as right after a start
+		return nil, errOtherTarget
+	}
+
 	writer := p.f.store.View().Member(run.Node)
 	if run.Node == p.f.nodes.ID || writer == nil || writer.Status != entity.MemberActive {
 		return nil, cmp.Or(failed, errBackupMissing)
@@ -278,7 +283,7 @@ func listNow(ctx context.Context, t *BackupTarget) listing {
 // open returns the keys in a backup. It reads and authenticates the whole file unless the result is cached.
 func (p *checkPass) open(ctx context.Context, t *BackupTarget, item backupfile.Item) (keys.Inventory, error) {
 	f, id := p.f, backupfile.IDOf(item.Name)
-	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.keys.Held()), ""}
+	version := fileVersion{item.Name, item.Bytes, item.Modified.UnixNano(), fmt.Sprint(f.keys.Held()), len(f.goneKeys()), ""}
 	if r := rehearsalOf(f.store.View().BackupRuns(), id); r != nil && !r.Succeeded() {
 		version.failedRehearsal = r.ID
 	}
@@ -311,6 +316,9 @@ func (s *Service) readKeys(ctx context.Context, t *BackupTarget, id string) (key
 	defer destroyAll(sealing)
 	state, err := readBody(ctx, t.Storage, id, sealing, s.config.Archive.Read)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.goneKeyIn(id, state); err != nil {
 		return nil, err
 	}
 	return state.KeyInventory(), nil

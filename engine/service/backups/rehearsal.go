@@ -52,8 +52,8 @@ func (s *Service) RehearseBackup(ctx context.Context, c *usecase.Call, id string
 }
 
 // rehearse verifies a backup and records the result. It fails if the records in the backup are inconsistent, or if
-// the HSM lacks one of its master keys. The report has the names in the tenants that visible allows. The recorded result
-// has none, because the operators and auditors of all tenants can read it.
+// one of its master keys is retired or missing from the HSM. The report has the names in the tenants that visible allows.
+// The recorded result has none, because the operators and auditors of all tenants can read it.
 func (s *Service) rehearse(
 	ctx context.Context, dest *BackupTarget, id string, run *entity.BackupRun, visible func(tenant string) bool,
 	in RestoreSpec,
@@ -78,6 +78,11 @@ func (s *Service) rehearse(
 			state.LimitNames(NoNames)
 			report = state.Report()
 			report.MissingMasterKeys = s.missingMasterKeys(state)
+		}
+		gone := cmp.Or(goneKeyOver(s.goneKeys(), &m), s.goneKeyIn(id, state))
+		if gone != nil && len(report.MissingMasterKeys) == 0 { // this HSM still has a copy
+			report.MissingMasterKeys = []string{gone.Error()}
+			found.Report.MissingMasterKeys = report.MissingMasterKeys
 		}
 		if missing := report.MissingMasterKeys; len(missing) > 0 {
 			run.Failed = nodes.Truncate(missing[0], entity.BackupTextMax)

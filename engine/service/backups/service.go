@@ -75,6 +75,7 @@ type Service struct {
 	checker  backupChecker
 	surveyor surveyor
 	keyCount keyCountCache
+	needs    keyNeeds
 	started  time.Time
 
 	localReview *entity.BackupReview // from Config.ReviewFile; immutable
@@ -90,6 +91,7 @@ func New(base *usecase.Base, d Deps, c Config) *Service {
 	}
 	s.runs.dueSince = map[bool]time.Time{}
 	s.runs.busy, s.checker.running = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.needs.reading = make(chan struct{}, 1)
 	s.runs.ctx, s.runs.cancel = context.WithCancel(context.Background())
 	s.surveyor.placer = s.newPlacer()
 	s.surveyor.result.Store(&survey{})
