@@ -9411,7 +9411,10 @@ paths:
     put:
       operationId: setBackupSchedule
       summary: Sets the backup schedule and retention
-      description: Send the revision that the change is based on. The new schedule has the next revision.
+      description: >-
+        Send the revision that the change is based on. The new schedule has the next revision. Under dual control, a
+        change that weakens retention fails with 403 and becomes a request of the kind retention. A second operator
+        approves it by sending the same schedule within a day.
       tags: [backups]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -11654,7 +11657,7 @@ components:
       additionalProperties: false
       required: [kind, id, what, due, next_step]
       properties:
-        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, reseal, dismissal, approvers, certificate] }
+        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, reseal, dismissal, retention, approvers, certificate] }
         id: { type: string }
         what: { type: string }
         due: { type: string, format: date-time, description: The deadline for the decision. }
@@ -14194,14 +14197,15 @@ components:
       required: [id, kind, act, resource, details, requester, created_at, expires_at]
       properties:
         id: { type: string }
-        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, reseal, dismissal, approvers] }
+        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, reseal, dismissal, retention, approvers] }
         act: { type: string, description: The audit action of the operation. }
-        resource: { type: string, description: "The settings revision, node name, backup ID, master key generation, or the action and users of changeDualControl." }
+        resource: { type: string, description: "The settings revision, node name, backup ID, backup target, master key generation, or the action and users of changeDualControl." }
         details: { type: array, items: { type: string }, description: A description of the requested operation. }
         requester: { type: string, description: The name of the operator who made the request or invited the node. }
         created_at: { type: string, format: date-time }
         expires_at: { type: string, format: date-time }
         restore: { $ref: "#/components/schemas/RequestedRestore" }
+        schedule: { $ref: "#/components/schemas/BackupSchedule" }
         abandon: { type: boolean, description: Whether a retirement keeps the master key in the HSMs. }
         node: { type: string, description: The ID of the node whose certificate is to change. }
         digest: { type: string, description: The digest of the certificate chain to install. }

@@ -3250,7 +3250,9 @@ func (c *Client) BackupSchedule(ctx context.Context) (wire.BackupSchedule, error
 
 // SetBackupSchedule sets the backup schedule and retention.
 //
-// Send the revision that the change is based on. The new schedule has the next revision.
+// Send the revision that the change is based on. The new schedule has the next revision. Under dual control, a
+// change that weakens retention fails with 403 and becomes a request of the kind retention. A second operator
+// approves it by sending the same schedule within a day.
 //
 // It calls PUT /api/v1/backup-schedule. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) SetBackupSchedule(ctx context.Context, req wire.BackupSchedule) (wire.BackupSchedule, error) {

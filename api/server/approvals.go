@@ -97,6 +97,9 @@ func (s *Server) listClusterRequests(x *exchange) error {
 				UseBackupKeys: append([]string{}, o.UseBackupKeys...),
 			}
 		}
+		if r.Schedule != nil {
+			next.Schedule = new(wireSchedule(r.Schedule))
+		}
 		out.Requests = append(out.Requests, next)
 	}
 	return x.respond(out)

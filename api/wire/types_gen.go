@@ -1520,7 +1520,7 @@ type Overview struct {
 //
 // A request that is waiting for the caller's decision.
 type Waiting struct {
-	// One of: approval, join, settings, restore, retirement, reseal, dismissal, approvers, certificate.
+	// One of: approval, join, settings, restore, retirement, reseal, dismissal, retention, approvers, certificate.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	What string `json:"what"`
@@ -4302,11 +4302,12 @@ type ClusterRequests struct {
 // An operation on the cluster that awaits a second operator.
 type ClusterRequest struct {
 	ID string `json:"id"`
-	// One of: settings, join, restore, retirement, reseal, dismissal, approvers.
+	// One of: settings, join, restore, retirement, reseal, dismissal, retention, approvers.
 	Kind string `json:"kind"`
 	// The audit action of the operation.
 	Act string `json:"act"`
-	// The settings revision, node name, backup ID, master key generation, or the action and users of changeDualControl.
+	// The settings revision, node name, backup ID, backup target, master key generation, or the action and users of
+	// changeDualControl.
 	Resource string `json:"resource"`
 	// A description of the requested operation.
 	Details []string `json:"details"`
@@ -4317,6 +4318,7 @@ type ClusterRequest struct {
 	// An RFC 3339 time.
 	ExpiresAt string            `json:"expires_at"`
 	Restore   *RequestedRestore `json:"restore,omitempty"`
+	Schedule  *BackupSchedule   `json:"schedule,omitempty"`
 	// Whether a retirement keeps the master key in the HSMs.
 	Abandon bool `json:"abandon,omitempty"`
 	// The ID of the node whose certificate is to change.

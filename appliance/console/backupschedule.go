@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -108,5 +109,7 @@ func setSchedule(v *request, _ string, f formValues) (outcome, error) {
 	}
 
 	_, err = v.api.SetBackupSchedule(v.ctx, s)
-	return outcome{}, err
+	return awaitingRequest(v, err, func(pending []wire.ClusterRequest) bool {
+		return slices.ContainsFunc(pending, func(r wire.ClusterRequest) bool { return r.Schedule != nil && *r.Schedule == s })
+	})
 }

@@ -26,6 +26,7 @@ func clusterRequestSections(v *request) ([]section, error) {
 		"settings": "approve-cluster-settings", "join": "approve-join", "restore": "approve-restore",
 		"retirement": "approve-retirement", "dismissal": "approve-dismissal", "approvers": "approve-approvers",
 		"certificate": "approve-certificate", "reseal": "approve-reseal",
+		"retention": "approve-retention",
 	}
 	for _, r := range list.Requests {
 		buttons := v.buttons(r.ID, "reject-request")
@@ -95,6 +96,7 @@ func approveOperation(
 var clusterRequestOperations = []*operation{
 	approveOperation("restore", rbac.RestoreBackup, []field{reasonField(true)}, approveRestore),
 	approveOperation("dismissal", rbac.DismissBackup, []field{reasonField(true)}, approveDismissal),
+	approveOperation("retention", rbac.SetBackupSchedule, nil, approveRetention),
 	approveOperation("retirement", rbac.RetireMasterKey, []field{
 		{Name: "lose", Label: "Retire the key even if backups may depend on it", Kind: checkboxField},
 		{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
@@ -132,6 +134,14 @@ func approveRestore(v *request, r *wire.ClusterRequest, f formValues) (outcome, 
 		return outcome{}, err
 	}
 	return outcome{sections: backupReportSections(&report)}, nil
+}
+
+func approveRetention(v *request, r *wire.ClusterRequest, _ formValues) (outcome, error) {
+	if r.Schedule == nil {
+		return outcome{}, errNotFound
+	}
+	_, err := v.api.SetBackupSchedule(v.ctx, *r.Schedule)
+	return outcome{}, err
 }
 
 func approveDismissal(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {

@@ -16,6 +16,9 @@ type Retention struct {
 	Daily   int
 	Weekly  int
 	Monthly int
+	// Interval, if set, is the time between scheduled backups. Additional backups then displace none that is younger than
+	// Newest intervals, nor the latest one from each of Newest intervals.
+	Interval time.Duration
 }
 
 // Stored describes a backup in a target. Manifest is nil if the manifest could not be read. Valid means that the
@@ -82,6 +85,7 @@ func retained(latestFirst []Stored, keep Retention, now time.Time) map[string]bo
 	keepLatest(kept, latestFirst, keep.Newest)
 	keepLatest(kept, past, keep.Newest)
 	keepLatest(kept, byTime(past), keep.Newest) // after a disk rollback, newer backups can have lower Raft indexes
+	keepIntervals(kept, past, keep, now)
 	keepByDate(kept, past, keep)
 	for _, group := range backdated(kept, past) {
 		keepPeriods(kept, group, keep)
@@ -128,6 +132,22 @@ func keepLatest(kept map[string]bool, latestFirst []Stored, n int) {
 			kept[s.Name] = true
 		}
 		seen[s.Manifest.Triggered]++
+	}
+}
+
+// keepIntervals applies Retention.Interval to the regular backups.
+func keepIntervals(kept map[string]bool, list []Stored, keep Retention, now time.Time) {
+	if keep.Interval <= 0 {
+		return
+	}
+
+	list = slices.DeleteFunc(byTime(list), func(s Stored) bool { return s.Manifest.Triggered })
+	keepNewestOf(kept, list, keep.Newest, periodKey(func(t time.Time) string { return t.Truncate(keep.Interval).String() }))
+
+	for _, s := range list {
+		if int(now.Sub(s.date())/keep.Interval) < keep.Newest {
+			kept[s.Name] = true
+		}
 	}
 }
 

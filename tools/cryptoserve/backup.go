@@ -256,7 +256,8 @@ func (a *app) backupScheduleCommand() *cobra.Command {
 		Use: "schedule", Short: "Show or change the backup schedule",
 		Long: `Without flags, show the backup schedule and retention policy. With flags, change only the
 given settings; --every 0 disables scheduled backups. The retention policy never deletes
-unreadable backups, another cluster's backups or the latest good backup.`,
+unreadable backups, another cluster's backups or the latest good backup. Under dual control,
+a change that weakens retention needs a second operator.`,
 		Example: "  cryptoserve backup schedule --every 1h --target offsite --keep 24 --days 7 --months 12 --rehearse 24h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every%time.Minute != 0 || rehearse%time.Minute != 0 || every < 0 || rehearse < 0 {

@@ -23,6 +23,7 @@ var approvers = map[string]approveFunc{
 	"settings": (*app).approveSettings, "join": (*app).approveJoin, "restore": (*app).approveRestore,
 	"retirement": (*app).approveRetirement, "reseal": (*app).approveReseal, "dismissal": (*app).approveDismissal,
 	"approvers": (*app).approveApprovers, "certificate": (*app).approveCertificate,
+	"retention": (*app).approveRetention,
 }
 
 func isClusterRequest(id string) bool {
@@ -172,6 +173,13 @@ func (a *app) approveReseal(cmd *cobra.Command, r *wire.ClusterRequest) error {
 		return err
 	}
 	return a.print(list, masterKeysView(list))
+}
+
+func (a *app) approveRetention(cmd *cobra.Command, r *wire.ClusterRequest) error {
+	if r.Schedule == nil {
+		return errors.New("the request has no schedule; run the requester's command")
+	}
+	return callAndPrint(cmd.Context(), a, withArg((*client.Client).SetBackupSchedule, *r.Schedule), scheduleView)
 }
 
 func (a *app) approveDismissal(cmd *cobra.Command, r *wire.ClusterRequest) error {

@@ -100,7 +100,7 @@ func (s *site) joinStandby(m *host) {
 func (s *site) drill(c *clients, production, standby, spare *host) {
 	const ciphertext = `cryptoserve %s --context emergency --ca ca.pem --token-file emergency.token --server https://%s:8443`
 	s.alice("echo drill | " + fmt.Sprintf(ciphertext, "encrypt", production.fqdn()) + " >drill.enc")
-	s.alice("cryptoserve backup schedule --every 0")
+	s.bothOwners("cryptoserve backup schedule --every 0")
 	saved := s.backUp()
 	const listShare = "find /mnt/backups -type f -exec sha256sum {} + | sort"
 	share := production.run(listShare)

@@ -222,8 +222,7 @@ func (s *Service) prune(ctx context.Context, dest *BackupTarget, schedule *entit
 			Relation: b.Relation, Settled: b.Settled,
 		})
 	}
-	keep := backupfile.Retention{Newest: int(schedule.Keep), Daily: int(schedule.Days), Weekly: int(schedule.Weeks), Monthly: int(schedule.Months)}
-	for _, name := range backupfile.Prune(view.Cluster().ID, list, keep, s.now()) {
+	for _, name := range backupfile.Prune(view.Cluster().ID, list, s.retentionOf(schedule), s.now()) {
 		if err := dest.Storage.Delete(ctx, name); err != nil && !errors.Is(err, backupfile.ErrNotFound) {
 			s.log.Warn("failed to delete expired backup",
 				"backup", backupfile.IDOf(name), "target", dest.Name, "error", err)
@@ -242,13 +241,14 @@ func (s *Service) activeSchedule() *entity.BackupSchedule {
 }
 
 // SetBackupSchedule replaces the backup schedule and retention policy. The revision in s must match that of the current
-// schedule, or be 0 if there is no schedule.
+// schedule, or be 0 if there is no schedule. Under dual control, the first call that weakens retention only records the
+// request.
 func (s *Service) SetBackupSchedule(
 	ctx context.Context, c *usecase.Call, schedule entity.BackupSchedule,
 ) (*entity.BackupSchedule, error) {
 	r := c.Begin(rbac.SetBackupSchedule)
 	r.Resource = schedule.Target
-	err := s.base.ChangeAs(ctx, c, &r, rbac.SetBackupSchedule, func(*entity.User) (command.Command, error) {
+	err := s.base.ChangeAll(ctx, c, &r, rbac.SetBackupSchedule, func(user *entity.User) ([]command.Command, error) {
 		target, err := s.target(schedule.Target)
 		if err != nil {
 			return nil, err
@@ -259,8 +259,14 @@ func (s *Service) SetBackupSchedule(
 		if err := schedule.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, opBackup, err.Error())
 		}
+
+		approval, err := s.approveSchedule(ctx, c, user, &schedule)
+		if err != nil {
+			return nil, err
+		}
+
 		schedule.Revision++
-		return command.SetBackupSchedule{Schedule: schedule}, nil
+		return append(approval, command.SetBackupSchedule{Schedule: schedule}), nil
 	})
 	if err != nil {
 		return nil, err

@@ -50,6 +50,7 @@ var kinds = []kind{
 	{KindRetirement, rbac.ReadMasterKeys, rbac.RetireMasterKey, (*Service).openRetirements, nil},
 	{KindReseal, rbac.ReadMasterKeys, rbac.RetireMasterKey, (*Service).openReseals, nil},
 	{KindDismissal, rbac.ListBackups, rbac.DismissBackup, (*Service).openDismissals, nil},
+	{KindRetention, rbac.ListBackups, rbac.SetBackupSchedule, (*Service).openRetentionChanges, nil},
 	{KindApprovers, rbac.ReadCluster, rbac.ChangeDualControl, (*Service).openApproverChanges, nil},
 	{KindCertificate, rbac.ReadCluster, rbac.InstallNodeCertificate, (*Service).openCertificateChanges, nil},
 }

@@ -25,6 +25,8 @@ type Request struct {
 	// Restore and Abandon are the options that the approver of a restore or retirement must repeat.
 	Restore *entity.AskedRestore
 	Abandon bool
+	// Schedule is what the approver of weaker backup retention must repeat.
+	Schedule *entity.BackupSchedule
 	// Node and Digest are what the approver of a certificate must repeat.
 	Node, Digest string
 	// ResourceName is the Resource of a change of the approvers, with the names that the reader may see in place of IDs.

@@ -2674,6 +2674,7 @@ class ClusterRequest(TypedDict):
     created_at: str
     expires_at: str
     restore: NotRequired[RequestedRestore]
+    schedule: NotRequired[BackupSchedule]
     abandon: NotRequired[bool]
     node: NotRequired[str]
     digest: NotRequired[str]
