@@ -301,7 +301,9 @@ func (w *Fixture) Restart() {
 	w.T.Helper()
 	w.Engine.Close()
 	var err error
-	w.Engine, err = engine.New(engine.Config{HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now, MinTimeout: enginetest.Timeout})
+	w.Engine, err = engine.New(engine.Config{
+		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, Now: w.Now, MinTimeout: enginetest.Timeout, Audit: w.queries,
+	})
 	w.Check(err)
 	w.T.Cleanup(w.Engine.Close)
 }

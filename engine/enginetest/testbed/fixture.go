@@ -223,10 +223,12 @@ type Fixture struct {
 	Store  *SpyStore
 	Audit  *SpyAuditLog
 	dir    string
-	Tenant string
-	App    *entity.Application
-	Clock  atomic.Int64 // offset in nanoseconds
-	Frozen atomic.Int64 // frozen time in Unix nanoseconds; 0 if the clock is running
+	// queries is how the engine reads the audit logs. An engine without it erases nothing.
+	queries auditquery.Config
+	Tenant  string
+	App     *entity.Application
+	Clock   atomic.Int64 // offset in nanoseconds
+	Frozen  atomic.Int64 // frozen time in Unix nanoseconds; 0 if the clock is running
 	// passwords counts password comparisons. OnPassword, if set, runs before each one.
 	passwords  atomic.Int64
 	OnPassword func()
@@ -319,6 +321,7 @@ func New(t testing.TB, options ...Option) *Fixture {
 	for _, o := range options {
 		o(&config)
 	}
+	w.queries = config.Audit
 	w.Engine, err = engine.New(config)
 	if err != nil {
 		t.Fatal(err)

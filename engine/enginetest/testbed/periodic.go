@@ -37,7 +37,7 @@ func (w *Fixture) MustRunTasks() {
 func (w *Fixture) SecondEngine() *engine.Engine {
 	w.T.Helper()
 	e, err := engine.New(engine.Config{
-		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, DestroyMinimum: -1, MinTimeout: enginetest.Timeout,
+		HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, DestroyMinimum: -1, MinTimeout: enginetest.Timeout, Audit: w.queries,
 		Now: func() time.Time { return time.Now().Add(time.Duration(w.Clock.Load())) },
 	})
 	if err != nil {
