@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/material/derive"
 	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/material/keyuse"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/authn"
@@ -100,7 +101,9 @@ func New(c Config) (*Engine, error) {
 	base.SetGuard(c.Clock)
 	base.MinTimeout = c.MinTimeout
 	fips := &fipsgate.Gate{Policy: algs.Policy{Mode: c.FIPS, ValidatedOnly: c.ValidatedOnly, Enforced: fips140.Enforced()}}
-	e := &Engine{Admission: usecase.NewAdmission(base), Nodes: nodes.New(base, c.Nodes), Audit: auditquery.New(base, c.Audit)}
+	e := &Engine{Admission: usecase.NewAdmission(base), Nodes: nodes.New(base, c.Nodes)}
+	c.Audit.Unflushed = func(key string) keys.Usage { return e.keyring.UnflushedUsage(key) }
+	e.Audit = auditquery.New(base, c.Audit)
 	if err := e.addKeyManagement(base, &c, fips, observer); err != nil {
 		return nil, err
 	}

@@ -150,16 +150,16 @@ func (u *recentUse) lastSuccess() []fact {
 
 // coverage states which period and nodes the summary covers.
 func (u *recentUse) coverage() string {
-	logs := "the audit logs of all nodes"
-	if len(u.gaps.Missing)+len(u.gaps.Warnings) > 0 {
-		logs = "the audit records that could be counted"
-	}
-
 	total := 0
 	for _, day := range u.days {
 		total += day.Count
 	}
-	return plural(total, u.noun) + " in the last " + plural(recentUseDays, "day") + ", according to " + logs + "."
+
+	period := "the last " + plural(recentUseDays, "day")
+	if len(u.gaps.Missing)+len(u.gaps.Warnings) > 0 {
+		return plural(total, u.noun) + " in the audit records that could be counted, which may not cover " + period + "."
+	}
+	return plural(total, u.noun) + " in " + period + ", according to the audit logs of all nodes."
 }
 
 // useGroup sums up the requests that have a value in common.

@@ -42,6 +42,9 @@ func usagePage(v *request) (*page, error) {
 		Columns: []string{"Subject", "Operation", "Requests", "Batch items", "Rejected", "Failed items"},
 		Empty:   "No cryptographic operations were recorded in this month.",
 	}
+	if len(found.Missing)+len(found.Warnings) > 0 {
+		t.Empty = "The available audit records show no cryptographic operations in this month."
+	}
 	for i := range found.Usage {
 		u := &found.Usage[i]
 		who := subjectCell(v, map[string]string{u.Subject: u.Name}, u.Subject)
@@ -90,7 +93,7 @@ func monthChoices(now time.Time, chosen string) []choice {
 	return choices([]string{chosen}, names...)
 }
 
-// usageFile exports one month as CSV. The file name ends in "-incomplete" if any node's audit log was unavailable.
+// usageFile exports one month as CSV. The file name ends in "-incomplete" if records are missing.
 func usageFile(v *request) (*page, error) {
 	month, ok := strings.CutSuffix(v.pathValue("month"), ".csv")
 	if _, err := time.Parse("2006-01", month); !ok || err != nil {

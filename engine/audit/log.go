@@ -154,6 +154,8 @@ type Log struct {
 	surging       atomic.Bool  // the forecast follows from recentGrowth
 	recentGrowth  growthWindow // used only by the retention worker, but outlives it
 
+	retention atomic.Int64 // RetentionConfig.Retention of the running worker
+
 	searches chan struct{} // semaphore with one slot per search
 	indexes  indexCache
 	segments segmentList

@@ -180,6 +180,8 @@ func (k *RetentionWorker) logOnce(err error) {
 // runOnce compresses and removes the segments that are due. It removes nothing until it has signed a retention
 // statement with the node's key, which requires the HSM.
 func (k *RetentionWorker) runOnce(ctx context.Context) error {
+	k.Log.retention.Store(int64(k.Retention))
+
 	k.pacer.reset()
 	for {
 		progress, err := k.pass(ctx)

@@ -34,6 +34,8 @@ type UseQuery struct {
 	Actions []string  `json:"actions,omitempty"`
 	Object  *Identity `json:"object,omitempty"`
 	KeyIDs  []string  `json:"key_ids,omitempty"`
+	// Names selects contexts and resources, as Escape returns them. A node before 2.0 ignores it.
+	Names []string `json:"names,omitempty"`
 	// KeyContexts are the contexts of KeyIDs. A use of an Unknown version in one of them may have been a selected one.
 	KeyContexts []string `json:"key_contexts,omitempty"`
 
@@ -42,6 +44,9 @@ type UseQuery struct {
 	ByResource bool `json:"by_resource,omitempty"` // and context
 	ByKeyID    bool `json:"by_key_id,omitempty"`
 }
+
+// Escape returns a text as it appears in a UsageKey.
+func Escape(text string) string { return string(unquoted(quote(text))) }
 
 // Period returns the time range [from, to) of the query. A zero time means no bound.
 func (q *UsageQuery) Period() (from, to time.Time, err error) {
@@ -91,20 +96,26 @@ type UsageRow struct {
 type Usage struct {
 	Rows []UsageRow `json:"rows"`
 	// Since is the time of the oldest counted record. The Before field is true if there were older records that were
-	// not counted: they have expired, or OutOfTime is true.
+	// not counted: they have expired or were lost, or OutOfTime is true.
 	Since     time.Time `json:"since,omitzero"`
 	Before    bool      `json:"before,omitempty"`
 	OutOfTime bool      `json:"out_of_time,omitempty"`
+	// Gaps reports that records are invalid, or that segments are missing between others. GapsUntil is the end of the
+	// latest gap, or zero if that is unknown.
+	Gaps      bool      `json:"gaps,omitempty"`
+	GapsUntil time.Time `json:"gaps_until,omitzero"`
+	// Retention is how long the node keeps its records, or 0 if it keeps all.
+	Retention time.Duration `json:"retention,omitempty"`
 
 	// CountsUses confirms that the node applied UsageQuery.Uses. The remaining fields belong to such a query.
 	CountsUses bool              `json:"counts_uses,omitempty"`
 	Days       map[string]uint64 `json:"days,omitempty"` // the uses on all pages, by day
 	// Unindexed is the number of segments that were left out because their totals have yet to be built.
 	Unindexed int `json:"unindexed,omitempty"`
-	// Unattributed reports uses of an Unknown object, which may have been the selected one.
-	Unattributed bool `json:"unattributed,omitempty"`
-	// Gaps reports that records are invalid, or that segments are missing between others.
-	Gaps bool `json:"gaps,omitempty"`
+	// Unattributed reports uses of an Unknown object, which may have been the selected one. UnattributedUntil is the
+	// time of the latest, or zero if that is unknown.
+	Unattributed      bool      `json:"unattributed,omitempty"`
+	UnattributedUntil time.Time `json:"unattributed_until,omitzero"`
 }
 
 // Usage returns the log's usage totals. It reads the totals of closed segments from their indexes. A call counts toward
@@ -128,6 +139,7 @@ func (l *Log) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 	}
 
 	r.sum.report(&r.out)
+	r.out.Retention = time.Duration(l.retention.Load())
 	return r.out, nil
 }
 
@@ -137,6 +149,9 @@ type usageReading struct {
 	sum        *usageSum
 	began, end time.Time
 	out        Usage
+
+	// newer is the earliest known time after the segment that is being read, or zero if it is the newest.
+	newer time.Time
 }
 
 func (r *usageReading) readAll(refs []segmentRef) error {
@@ -146,8 +161,11 @@ func (r *usageReading) readAll(refs []segmentRef) error {
 	}
 
 	r.out.Before = len(refs) > 0 && refs[0].first > 1
+	starts := make([]time.Time, len(refs)) // upper bounds, if the segment was not read
 	for i, ref := range slices.Backward(refs) {
 		if i > 0 && ref.times.outside(from, to) { // the oldest segment supplies Since
+			r.newer = time.Unix(ref.times.from, 0)
+			starts[i] = r.newer
 			continue
 		}
 		if i < len(refs)-1 && r.outOfTime() {
@@ -161,18 +179,32 @@ func (r *usageReading) readAll(refs []segmentRef) error {
 			began, err = r.read(ref)
 			if errors.Is(err, fs.ErrNotExist) { // removed since it was listed; older segments may remain
 				r.out.Before = true
-				r.out.Gaps = r.out.Gaps || i > 0
+				if i > 0 {
+					r.noteGap(r.newer)
+				}
 			} else if err != nil {
 				return err
 			}
 		}
 		r.out.Since = cmp.Or(began, r.out.Since)
+		r.newer = cmp.Or(began, r.newer)
+		starts[i] = r.newer
 	}
 
-	for i := 1; i < len(refs) && !r.out.Gaps; i++ {
-		r.out.Gaps = r.indexes.precedesGap(refs[i-1], refs[i], from)
+	for i := 1; i < len(refs); i++ {
+		if r.indexes.precedesGap(refs[i-1], refs[i], from) {
+			r.noteGap(starts[i])
+		}
 	}
 	return nil
+}
+
+// noteGap reports that records before a time are missing. The time is zero if it is unknown.
+func (r *usageReading) noteGap(until time.Time) {
+	r.out.Gaps = true
+	if until.After(r.out.GapsUntil) {
+		r.out.GapsUntil = until
+	}
 }
 
 func (r *usageReading) outOfTime() bool {
@@ -209,7 +241,10 @@ func (r *usageReading) read(ref segmentRef) (time.Time, error) {
 
 	// Scans must leave time for the older segments that have their totals.
 	if r.sum.query.Uses != nil && time.Since(r.began) > time.Until(r.end) {
-		r.out.Unindexed++
+		from, _, _ := r.sum.query.Period() // validated by readAll
+		if inPeriod := r.newer.IsZero() || !r.newer.Before(from); inPeriod {
+			r.out.Unindexed++
+		}
 		return time.Time{}, nil
 	}
 	return r.scan(ref, 0)
@@ -223,6 +258,7 @@ func (r *usageReading) scan(ref segmentRef, from int64) (began time.Time, err er
 	}
 
 	var p parser
+	var damaged bool // no valid record has followed the last invalid line
 	uses := useReader{emit: r.sum.add}
 	err = forEachChunk(file, byteRange{from, size}, func(lines []byte) {
 		if began.IsZero() {
@@ -230,12 +266,22 @@ func (r *usageReading) scan(ref segmentRef, from int64) (began time.Time, err er
 		}
 
 		for text := range bytes.Lines(lines) {
-			if l, status := p.parse(text); status == lineValid {
-				uses.read(l)
-			} else {
-				r.out.Gaps = true
+			l, status := p.parse(text)
+			if status != lineValid {
+				damaged = true
+				continue
+			}
+
+			uses.read(l)
+			if damaged && len(l.time) > 0 {
+				r.noteGap(timeOf(text))
+				damaged = false
 			}
 		}
 	})
+
+	if damaged {
+		r.noteGap(r.newer)
+	}
 	return began, errors.Join(err, file.Close())
 }

@@ -14,6 +14,7 @@ type usageSum struct {
 	query *UsageQuery
 	// An empty set selects everything.
 	subjects, actions, keyIDs map[string]bool
+	selectedNames             map[string]bool
 	object                    *objectMatcher // or nil
 	names                     []string       // sorted; every matching row has one of them, unless there are none
 
@@ -23,7 +24,7 @@ type usageSum struct {
 	key   []byte // reused by add
 
 	days         rowSums
-	unattributed bool
+	unattributed int64 // time of the latest use that may have matched, in Unix milliseconds, or 0
 }
 
 func newUsageSum(q *UsageQuery) *usageSum {
@@ -34,7 +35,8 @@ func newUsageSum(q *UsageQuery) *usageSum {
 
 	s.actions = setOf(q.Uses.Actions)
 	s.keyIDs = setOf(q.Uses.KeyIDs)
-	s.names = slices.Clone(q.Uses.KeyIDs)
+	s.selectedNames = setOf(q.Uses.Names)
+	s.names = slices.Concat(q.Uses.KeyIDs, q.Uses.Names)
 	if q.Uses.Object != nil {
 		s.object = newObjectMatcher(q.Uses.Object)
 		s.names = s.object.names()
@@ -110,7 +112,12 @@ func (s *usageSum) matches(u *use) bool {
 		return false
 	}
 	if string(u.columns[colContext]) == Unknown && string(u.columns[colResource]) == Unknown {
-		s.unattributed = true
+		if u.proven() || s.object != nil {
+			s.noteUnattributed(u)
+		}
+		return false
+	}
+	if !selects(s.selectedNames, u.columns[colContext]) && !selects(s.selectedNames, u.columns[colResource]) {
 		return false
 	}
 	if s.object != nil && !s.object.owns(u) {
@@ -119,9 +126,13 @@ func (s *usageSum) matches(u *use) bool {
 
 	usedUnknownVersion := string(keyID) == Unknown && u.counts.Successes > 0
 	if usedUnknownVersion && slices.Contains(q.KeyContexts, string(u.columns[colContext])) {
-		s.unattributed = true
+		s.noteUnattributed(u)
 	}
 	return selects(s.keyIDs, keyID)
+}
+
+func (s *usageSum) noteUnattributed(u *use) {
+	s.unattributed = max(s.unattributed, u.counts.LastSuccess, u.counts.LastRejection, 1)
 }
 
 func (s *usageSum) addUses(u *use) {
@@ -186,7 +197,11 @@ func (s *usageSum) report(out *Usage) {
 	}
 
 	out.CountsUses = s.query.Uses != nil
-	out.Unattributed = s.unattributed
+	if s.unattributed > 0 {
+		out.Unattributed = true
+		out.UnattributedUntil = time.UnixMilli(s.unattributed)
+	}
+
 	out.Days = map[string]uint64{}
 	for day, counts := range s.days {
 		out.Days[day] = counts.Successes + counts.Rejections
@@ -204,7 +219,7 @@ type objectMatcher struct {
 func newObjectMatcher(id *Identity) *objectMatcher {
 	m := &objectMatcher{Identity: id, own: setOf(id.Own), foreign: setOf(id.Foreign)}
 	for _, t := range id.Names {
-		m.escaped = append(m.escaped, string(unquoted(quote(t.Name))))
+		m.escaped = append(m.escaped, Escape(t.Name))
 	}
 	return m
 }

@@ -117,8 +117,7 @@ func (t *usageTotals) add(u *use) {
 
 // admitRow reports whether a use may have a new row of its own.
 func (t *tenantTotals) admitRow(u *use) bool {
-	proven := u.counts.Successes > 0 || len(u.columns[colKeyID]) > 0
-	if proven {
+	if u.proven() {
 		return len(t.rows) < maxObjectRows
 	}
 

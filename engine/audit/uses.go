@@ -50,6 +50,9 @@ type use struct {
 	counts  UsageCounts
 }
 
+// proven reports whether the caller was authorized to use an existing object.
+func (u *use) proven() bool { return u.counts.Successes > 0 || len(u.columns[colKeyID]) > 0 }
+
 // useReader passes the uses in records to a function.
 type useReader struct {
 	emit func(*use)
@@ -85,7 +88,7 @@ func (r *useReader) read(l *line) {
 	}
 
 	switch {
-	case succeeded && l.items > 0:
+	case l.items > 0:
 		r.readItems(l)
 	case succeeded && string(l.resource) == NoMessageKey:
 		r.count(nil, true, 0)

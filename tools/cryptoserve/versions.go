@@ -105,8 +105,22 @@ func (a *app) showVersion(cmd *cobra.Command, args []string) error {
 	}
 	if v.DestroyAt != "" && v.DestroyedAt == "" {
 		a.warnOfAttempts(cmd.Context(), v.KeyID)
+	} else if v.DestroyedAt == "" {
+		a.warnOfMissingRecords(cmd.Context(), v.KeyID)
 	}
 	return a.print(v, view)
+}
+
+// warnOfMissingRecords says which audit records of a version, or of all for "", are missing. The usage counts can lack the
+// same uses. It prints nothing if the user may not read the audit log.
+func (a *app) warnOfMissingRecords(ctx context.Context, keyID string) {
+	if a.output != outputTable {
+		return
+	}
+
+	found, _ := call(ctx, a, withArg((*client.Client).AuditUsage, wire.AuditUsageQuery{KeyID: keyID, Days: 30, Limit: 1}))
+	a.warnMissingNodes(found.Missing)
+	a.warn(found.Warnings)
 }
 
 // warnOfAttempts names the callers that still need a version, if the user may see them.
@@ -169,6 +183,7 @@ func (a *app) keyUsageCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := callAndPrint(cmd.Context(), a, withArg((*client.Client).KeyUsage, contextName), versionsView)
 			if err == nil && a.output == outputTable {
+				a.warnOfMissingRecords(cmd.Context(), "")
 				a.note("in a cluster, usage on other nodes can take a minute to appear; stored data may need versions that " +
 					"are not listed, and 'cryptoserve audit usage --days 30' shows the callers and rejected attempts")
 			}

@@ -53,14 +53,14 @@ func (f *Facts) callerEffects(use Use, did func(Caller) string) (list []Effect) 
 	if others := callers[described:]; len(others) > 0 {
 		list = append(list, volatileEffect("", "Other callers in the last 30 days: %s.", callerNames(others)))
 	}
-	if len(callers) == 0 {
+	if len(callers) == 0 && len(gaps) == 0 {
 		list = append(list, volatileEffect("", "No use was found in the last 30 days. Stored data, database backups and "+
 			"jobs that run rarely may still need it."))
 	}
 	if len(gaps) > 0 {
 		list = append(list,
-			volatileEffect("", "The list of recent callers may be incomplete, because not all audit records could be "+
-				"searched. Check with 'cryptoserve audit search'."),
+			volatileEffect("", "The list of recent callers may be incomplete, because the available audit records do not "+
+				"cover the last 30 days."),
 			volatileEffect("", "What is missing: %s.", strings.Join(gaps, ". Also, ")))
 	}
 	return list

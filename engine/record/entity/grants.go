@@ -29,7 +29,7 @@ func (g PrefixGrant) Covers(context string) bool {
 
 // skipsAside reports whether the prefix, such as "_", matches the keys that were set aside only by accident.
 func (g PrefixGrant) skipsAside() bool {
-	return g.Prefix != "" && g.Prefix != asidePrefix && strings.HasPrefix(asidePrefix, g.Prefix)
+	return g.Prefix != "" && g.Prefix != AsidePrefix && strings.HasPrefix(AsidePrefix, g.Prefix)
 }
 
 // Pattern returns the prefix followed by an asterisk, which is how the grant is shown to users.
@@ -223,7 +223,7 @@ func (p PatternGrants) Intersect(o PatternGrants) (both PatternGrants) {
 // addPrefix adds what two prefix grants have in common.
 func (p *PatternGrants) addPrefix(g, h PrefixGrant) {
 	if !g.Covers(h.Prefix) && !h.Covers(g.Prefix) ||
-		(g.skipsAside() || h.skipsAside()) && strings.HasPrefix(max(g.Prefix, h.Prefix), asidePrefix) {
+		(g.skipsAside() || h.skipsAside()) && strings.HasPrefix(max(g.Prefix, h.Prefix), AsidePrefix) {
 		return
 	}
 	next := PrefixGrant{

@@ -14,7 +14,7 @@ import (
 // NamesakePrefix starts the names of all namesakes of a name.
 func NamesakePrefix(name string) string {
 	sum := sha256.Sum256([]byte("namesake " + name))
-	return fmt.Sprintf("%s%x", asidePrefix, sum[:4])
+	return fmt.Sprintf("%s%x", AsidePrefix, sum[:4])
 }
 
 // NamesakeName returns a key's name as a namesake. It satisfies IsAsideName, and every site computes the same one.
@@ -31,13 +31,13 @@ func (c *Context) NamesakeName() string {
 
 // IsNamesakeOf reports whether a key with the given first name currently is a namesake.
 func IsNamesakeOf(name, first string) bool {
-	return strings.HasPrefix(name, asidePrefix) && strings.HasPrefix(name, NamesakePrefix(first))
+	return strings.HasPrefix(name, AsidePrefix) && strings.HasPrefix(name, NamesakePrefix(first))
 }
 
 // SharedName returns the first name of a namesake. It returns false for other names, and if the first name may be cut
 // off.
 func SharedName(name string) (string, bool) {
-	rest, aside := strings.CutPrefix(name, asidePrefix)
+	rest, aside := strings.CutPrefix(name, AsidePrefix)
 	if !aside || len(name) >= ContextNameMax {
 		return "", false
 	}

@@ -7,7 +7,8 @@ import (
 	"regexp"
 )
 
-const asidePrefix = "_aside."
+// AsidePrefix starts every name that AsideName returns.
+const AsidePrefix = "_aside."
 
 var asideName = regexp.MustCompile(`^_aside\.[0-9a-f]{16}\.`)
 
@@ -22,7 +23,7 @@ func (c *Context) FirstName() string { return cmp.Or(c.FormerName, c.Name) }
 func (c *Context) AsideName() string {
 	born := c.Stamps.Born
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d %d", c.FirstName(), born.History, born.Count, c.CreatedAt))
-	name := fmt.Sprintf("%s%x.%s", asidePrefix, sum[:8], c.FirstName())
+	name := fmt.Sprintf("%s%x.%s", AsidePrefix, sum[:8], c.FirstName())
 	return name[:min(len(name), ContextNameMax)]
 }
 

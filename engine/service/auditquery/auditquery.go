@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/audit/archive"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -19,6 +20,8 @@ type Config struct {
 	Search func(ctx context.Context, q *audit.Query, only string, from map[string]uint64) []NodeResult
 	// Usage returns the usage totals of every node.
 	Usage func(ctx context.Context, q *audit.UsageQuery) []NodeUsage
+	// Unflushed returns the usage counts that this node has not committed yet. The engine sets it.
+	Unflushed func(key string) keys.Usage
 	// Extents returns, for every node, the range of audit records that were written in the given time interval.
 	Extents func(ctx context.Context, from, to time.Time) []NodeExtent
 	// Lines reads raw lines from the log of one node. It returns known == false if the node is not a cluster member.

@@ -3,12 +3,14 @@ package auditquery
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
 )
 
 // This file tells the guards against data loss whether stored material is still needed.
@@ -44,7 +46,7 @@ type Activity struct {
 	KnownSince time.Time
 	Lacks      string
 
-	retention time.Duration // of the audit logs, if it is shorter than loss.QuietPeriod
+	coveredAt time.Time // when the records since KnownSince will suffice
 }
 
 // QuietAt returns the earliest time at which the records show loss.QuietPeriod without a use or an attempt. The result
@@ -56,7 +58,7 @@ func (a Activity) QuietAt() time.Time {
 	}
 
 	if !a.KnownSince.IsZero() {
-		at = later(at, a.KnownSince.Add(cmp.Or(a.retention, loss.QuietPeriod)))
+		at = later(at, cmp.Or(a.coveredAt, a.KnownSince.Add(loss.QuietPeriod)))
 	}
 	return at
 }
@@ -77,49 +79,130 @@ func (e *Evidence) Of(m Material) Activity {
 	return Activity{}
 }
 
+// evidenceTimeout limits all the queries of one call of Service.Evidence.
+const evidenceTimeout = 5 * searchTimeout
+
 // Evidence collects the recent uses of a tenant's materials, and the authorized attempts to use them, from all nodes. It
-// authorizes and audits nothing, and takes at most as long as a search.
+// authorizes and audits nothing.
 func (s *Service) Evidence(ctx context.Context, tenantID string, of []Material) *Evidence {
-	e := &Evidence{activities: map[Material]*Activity{}}
-	if len(of) == 0 {
-		return e
+	ctx, cancel := context.WithTimeout(ctx, s.base.Timeout(evidenceTimeout))
+	defer cancel()
+
+	c := &collector{
+		Evidence: &Evidence{activities: make(map[Material]*Activity, len(of))},
+		service:  s, tenantID: tenantID, tenant: s.base.Store.View().Tenant(tenantID), now: s.base.Clock().Earliest(),
 	}
 
-	tenant := s.base.Store.View().Tenant(tenantID)
-	byKeyID := map[string]*Activity{}
+	var versions, masters, secrets []Material
 	for _, m := range of {
-		a := &Activity{}
-		if u := tenant.Usage(m.keyID); u != nil {
-			a.LastUse = time.UnixMilli(max(u.LastProtect, u.LastProcess))
+		c.activities[m] = &Activity{}
+		switch {
+		case m.keyID != "":
+			versions = append(versions, m)
+		case m.master != 0:
+			masters = append(masters, m)
+		default:
+			secrets = append(secrets, m)
 		}
-		e.activities[m] = a
-		byKeyID[m.keyID] = a
 	}
 
-	from := s.base.Now().UTC().AddDate(0, 0, -RecentDays).Format(time.DateOnly)
-	q := audit.UsageQuery{Tenant: tenantID, Limit: 5001, Uses: &audit.UseQuery{FromDay: from, ByKeyID: true}}
-	page, err := s.queryUsage(ctx, tenantID, &q)
-	if err != nil {
-		e.Gaps = []string{"the audit logs could not be read in time"}
-		return e
-	}
+	c.addVersions(ctx, versions)
+	c.addLegacyMasters(ctx, masters)
+	c.addSecretVersions(ctx, secrets)
+	return c.Evidence
+}
 
-	for _, m := range page.Missing {
-		e.Gaps = append(e.Gaps, m.Node+": "+m.Problem)
+// collector is the state of one call of Service.Evidence.
+type collector struct {
+	*Evidence
+
+	service  *Service
+	tenantID string
+	tenant   usecase.TenantView
+	now      time.Time
+}
+
+// query passes the selected uses in the last loss.QuietPeriod to a function, and notes what they lack for the materials.
+// The texts of the rows are escaped.
+func (c *collector) query(ctx context.Context, of []Material, uses *audit.UseQuery, visit func(*UsageRow)) {
+	uses.FromDay = c.now.Add(-loss.QuietPeriod).UTC().Format(time.DateOnly)
+	uses.ByKeyID = true
+	q := audit.UsageQuery{Tenant: c.tenantID, Limit: pageRows + 1, Uses: uses}
+
+	for ctx.Err() == nil {
+		parts, err := c.service.askNodes(ctx, c.tenantID, &q)
+		if err != nil {
+			break
+		}
+		c.noteGaps(of, &q, parts)
+
+		page := mergeUsage(parts, pageRows)
+		for i := range page.Rows {
+			visit(&page.Rows[i])
+		}
+
+		if page.Next == "" {
+			return
+		}
+		q.After = page.last
 	}
-	for _, row := range page.Rows {
-		a := byKeyID[row.KeyID]
-		if a == nil || row.KeyID == "" {
+	c.addGap(reasonUnread)
+}
+
+func (c *collector) addGap(reason string) { c.Gaps = usecase.MergeWarnings(c.Gaps, []string{reason}) }
+
+func (c *collector) noteGaps(of []Material, q *audit.UsageQuery, parts []NodeUsage) {
+	view := c.service.base.Store.View()
+	for _, g := range slices.Concat(findGaps(view, q, parts), unreadLogs(view, parts)) {
+		if g.until.IsZero() {
+			c.addGap(g.reason)
 			continue
 		}
-		if at := time.UnixMilli(row.LastSuccess); row.Successes > 0 && !at.Before(a.LastUse) {
-			a.LastUse, a.LastUser = at, row.Name
-		}
-		if at := time.UnixMilli(row.LastRejection); row.Rejections > 0 && at.After(a.LastAttempt) {
-			a.LastAttempt, a.LastAttempter = at, row.Name
+
+		for _, m := range of {
+			existed := m.created <= g.until.UnixMilli()
+			a := c.activities[m]
+			if existed && g.closesAt().After(later(c.now, a.coveredAt)) {
+				a.KnownSince = g.until
+				a.Lacks = g.reason
+				a.coveredAt = g.closesAt()
+			}
 		}
 	}
-	return e
+}
+
+// addUse records a successful use at a time in Unix milliseconds, unless that is 0.
+func (c *collector) addUse(m Material, at int64, subject string) {
+	if a := c.activities[m]; at > 0 && time.UnixMilli(at).After(a.LastUse) {
+		a.LastUse = time.UnixMilli(at)
+		a.LastUser = c.displayName(subject)
+	}
+}
+
+// addAttempt is like addUse for a rejected request.
+func (c *collector) addAttempt(m Material, at int64, subject string) {
+	if a := c.activities[m]; at > 0 && time.UnixMilli(at).After(a.LastAttempt) {
+		a.LastAttempt = time.UnixMilli(at)
+		a.LastAttempter = c.displayName(subject)
+	}
+}
+
+// addCounts records the last use according to a keys.Usage, which outlives the loss of an audit log. Call it after query.
+func (c *collector) addCounts(m Material, key string) {
+	counts := c.service.config.Unflushed(key)
+	if committed := c.tenant.Usage(key); committed != nil {
+		counts = counts.Add(*committed)
+	}
+
+	at := max(counts.LastProtect, counts.LastProcess)
+	if a := c.activities[m]; at > 0 && time.UnixMilli(at).After(a.LastUse) {
+		a.LastUse = time.UnixMilli(at)
+		a.LastUser = ""
+	}
+}
+
+func (c *collector) displayName(subject string) string {
+	return cmp.Or(subjectName(c.tenant, subject), subject+" (deleted)")
 }
 
 func later(a, b time.Time) time.Time {

@@ -15,7 +15,7 @@ import (
 var errNoObject = fault.BadField("object", "must be context:NAME, key:NAME, secret:STORE/PATH or kmip:ID, and exist")
 
 // asideKeys selects the contexts and named keys that have left their name to another.
-var asideKeys = entity.Span{Prefix: "_aside."}
+var asideKeys = entity.Span{Prefix: entity.AsidePrefix}
 
 // holder is an object that has or had a certain name.
 type holder struct {

@@ -163,11 +163,27 @@ func (s *Service) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 
 // queryUsage sums the totals of all nodes. q.Limit must exceed the size of the page by one.
 func (s *Service) queryUsage(ctx context.Context, caller string, q *audit.UsageQuery) (*UsageResult, error) {
-	switch {
-	case s.config.Usage == nil:
-		return nil, errSearchUnavailable
-	case selectsNothing(q):
+	if selectsNothing(q) {
 		return &UsageResult{}, nil
+	}
+
+	parts, err := s.askNodes(ctx, caller, q)
+	if err != nil {
+		return nil, err
+	}
+
+	result := mergeUsage(parts, q.Limit-1)
+	for _, g := range findGaps(s.base.Store.View(), q, parts) {
+		result.Warnings = append(result.Warnings, g.reason)
+	}
+	s.resolveNames(result.Rows)
+	return result, nil
+}
+
+// askNodes returns each node's response to a query.
+func (s *Service) askNodes(ctx context.Context, caller string, q *audit.UsageQuery) ([]NodeUsage, error) {
+	if s.config.Usage == nil {
+		return nil, errSearchUnavailable
 	}
 
 	if deadline, ok := ctx.Deadline(); ok { // a silent node must leave time to report the others
@@ -192,11 +208,7 @@ func (s *Service) queryUsage(ctx context.Context, caller string, q *audit.UsageQ
 			p.Problem = cmp.Or(p.Problem, problemUsesNotCounted)
 		}
 	}
-
-	result := mergeUsage(parts, q.Limit-1)
-	result.Warnings = usageWarnings(s.base.Store.View(), q, parts)
-	s.resolveNames(result.Rows)
-	return result, nil
+	return parts, nil
 }
 
 var errTenantRecords = fault.New(fault.Forbidden, "engine.audit", "permission denied: the tenant's setting "+
@@ -269,10 +281,17 @@ func (s *Service) resolveNames(rows []UsageRow) {
 		if t := tenant.Record(); t != nil {
 			row.TenantName = t.Name
 		}
-		if a := tenant.Application(row.Subject); a != nil {
-			row.Name = a.Name
-		} else if u := tenant.User(row.Subject); u != nil {
-			row.Name = u.Name
-		}
+		row.Name = subjectName(tenant, row.Subject)
 	}
+}
+
+// subjectName returns the name of an application or a user, or "" if it was deleted.
+func subjectName(tenant usecase.TenantView, id string) string {
+	if a := tenant.Application(id); a != nil {
+		return a.Name
+	}
+	if u := tenant.User(id); u != nil {
+		return u.Name
+	}
+	return ""
 }

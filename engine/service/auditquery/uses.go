@@ -15,7 +15,7 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// This file answers who used a key or a secret, and says what the answer lacks.
+// This file answers who used a key or a secret.
 
 const (
 	// RecentDays is the period of the previews and of the console's views, apart from today.
@@ -25,6 +25,9 @@ const (
 	AwaitingDestruction = "awaiting-destruction"
 
 	problemUsesNotCounted = "the node did not count uses by key"
+	reasonUnread          = "the audit logs could not be read in time"
+	// pageRows is the size of a page that no client sees.
+	pageRows = 5000
 )
 
 // UseFilter selects and groups the uses of keys and secrets. An empty field selects all.
@@ -150,8 +153,6 @@ func importedKeyWarnings(tenant usecase.TenantView) (warnings []string) {
 // RecentUses passes a tenant's uses in the last RecentDays to a function, and returns the reasons why some may be missing.
 // It authorizes and audits nothing, so the calling use case must.
 func (s *Service) RecentUses(ctx context.Context, user *entity.User, f UseFilter, visit func(*UsageRow)) (gaps []string) {
-	const pageRows = 5000
-
 	f.Days = RecentDays
 	q := audit.UsageQuery{Tenant: user.Tenant, Limit: pageRows + 1}
 	if err := s.selectUses(&q, &f); err != nil {
@@ -177,49 +178,5 @@ func (s *Service) RecentUses(ctx context.Context, user *entity.User, f UseFilter
 		}
 		q.After = page.last
 	}
-	return append(gaps, "the audit logs could not be read in time")
-}
-
-// usageWarnings returns the reasons why uses may be missing although their node has responded, or was not asked.
-func usageWarnings(view usecase.View, q *audit.UsageQuery, parts []NodeUsage) []string {
-	from, _, _ := q.Period() // validated by the caller
-
-	var warnings []string
-	for _, m := range view.Members() {
-		if m.Status == entity.MemberRemoved && m.RemovedAt >= from.UnixMilli() {
-			warnings = append(warnings, m.ID+" was removed, and its records are not counted; search its audit archive or "+
-				"its audit directory")
-		}
-	}
-
-	for i := range parts {
-		if p := &parts[i]; p.Problem == "" {
-			warnings = append(warnings, p.warnings(from)...)
-		}
-	}
-	return warnings
-}
-
-func (p *NodeUsage) warnings(from time.Time) (list []string) {
-	since := p.Since.UTC().Format(time.RFC3339)
-	switch {
-	case !p.CountsUses: // a monthly report states when its counts start
-	case p.OutOfTime:
-		list = append(list, fmt.Sprintf("%s had no time to count its records before %s", p.Node, since))
-	case p.Before && p.Since.After(from):
-		list = append(list, fmt.Sprintf("the records of %s before %s have expired", p.Node, since))
-	}
-
-	if p.Unindexed > 0 {
-		list = append(list, fmt.Sprintf("%s is still rebuilding the totals for %d of its audit segments; retry later",
-			p.Node, p.Unindexed))
-	}
-	if p.Gaps {
-		list = append(list, p.Node+" lacks some records, which have expired or are damaged")
-	}
-	if p.Unattributed {
-		list = append(list, p.Node+" counted some uses without their key version, because an earlier release rewrapped "+
-			"them in a batch or the tenant's requests named too many objects")
-	}
-	return list
+	return append(gaps, reasonUnread)
 }
