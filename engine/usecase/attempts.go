@@ -13,7 +13,7 @@ func (a *Admission) AttemptsBeforeDestruction() uint64 {
 
 func (b *Base) countAttemptsBeforeDestruction(r *audit.Record) {
 	rejected := r.Result == audit.Denied || r.Cause == audit.CauseInvalid
-	if rejected && b.awaitsDestruction(r, r.KeyID) {
+	if rejected && len(r.Items) == 0 && b.awaitsDestruction(r, r.KeyID) {
 		b.attemptsBeforeDestruction.Add(1)
 	}
 

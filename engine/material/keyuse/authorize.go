@@ -48,6 +48,8 @@ type Plan struct {
 	// key: the cache can still evict and zeroize it, after which acquiring the key fails. If dek is nil, the key is
 	// looked up in the cache.
 	dek atomic.Pointer[keyring.CachedKey[sensitive.Bytes]]
+	// deleted caches the result of deletedKeys.
+	deleted atomic.Pointer[[]keyref.TransitKey]
 }
 
 // Strict reports whether the context has strict consistency. Each use of such a context waits for a Raft log barrier
@@ -136,7 +138,7 @@ func (s *Service) compilePlan(subject *rbac.Subject, action rbac.Action, name st
 	}
 	if context.Status != entity.Enabled {
 		return nil, fault.New(fault.Forbidden, "engine.authorize", "the context is disabled; ask an administrator to enable it").
-			ForKey(ifAwaitingDestruction(tenant, context.ActiveKey))
+			ForKey(context.ActiveKey)
 	}
 
 	active := tenant.Version(context.ActiveKey)
@@ -213,10 +215,10 @@ func (s *Service) compileKeyPlan(subject *rbac.Subject, action rbac.Action, name
 	switch {
 	case context == nil || context.Status != entity.Enabled:
 		return nil, fault.New(fault.Forbidden, "engine.authorize", "the key's context is disabled; ask an administrator to enable it").
-			ForKey(ifAwaitingDestruction(tenant, key.ActiveKey))
+			ForKey(key.ActiveKey)
 	case key.Disabled:
 		return nil, fault.New(fault.KeyState, "engine.authorize", "the key is disabled; ask an administrator to enable it").
-			ForKey(ifAwaitingDestruction(tenant, key.ActiveKey))
+			ForKey(key.ActiveKey)
 	}
 	active := tenant.Version(key.ActiveKey)
 	if active == nil {

@@ -44,7 +44,8 @@ func (s *Service) ProtectWith(
 		for restart := range MaxRestarts {
 			p, row, err := find()
 			if err != nil {
-				return err
+				number, _ := choice.Requested()
+				return s.Attribute(c, err, VersionChoice{Number: number})
 			}
 			if restart == 0 {
 				if err := s.base.ChargeContext(c, p.Context.Name, 1); err != nil {
@@ -143,7 +144,7 @@ func (s *Service) ProcessWith(
 	err := s.base.RetryIfChanged(ctx, c, r, func() error {
 		p, row, err := find()
 		if err != nil {
-			return err
+			return s.Attribute(c, err, choice)
 		}
 		r.Context, r.Algorithm = p.Context.Name, row.Label()
 		if err := s.base.ChargeContext(c, p.Context.Name, 1); err != nil {
@@ -212,6 +213,9 @@ func (p *Plan) candidates(choice VersionChoice) (recent, older []*keys.Version, 
 
 	if err != nil && len(others) == 0 {
 		return nil, nil, err
+	}
+	if blocked == "" { // the whole key is blocked
+		blocked = cmp.Or(p.hintedVersion(choice), p.Active).ID
 	}
 	return nil, nil, fault.New(fault.KeyState, "engine.key", "no matching key version is usable; check the "+
 		"version's state and the key's minimum version").ForKey(blocked)

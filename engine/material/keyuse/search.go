@@ -50,6 +50,8 @@ func (s *versionSearch) run(ctx context.Context, p *Plan, r *audit.Record, match
 	v, err := s.find(ctx, p, r, matches)
 	if v != nil {
 		r.KeyID = v.ID
+	} else if deleted := p.DeletedVersion(s.choice); deleted != nil {
+		r.KeyID = deleted.ID // unless err names a blocked version
 	}
 
 	undecided := err != nil || s.inconclusive != nil

@@ -12,7 +12,6 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
-	"cryptoserve/engine/usecase"
 )
 
 // VersionSelector chooses the key version that protects new data.
@@ -171,13 +170,4 @@ func (p *Plan) TransitFormat(v *keys.Version) transitcipher.Params {
 	key, _ := p.KeyOf(v)
 	t := key.Properties()
 	return transitcipher.Params{Algorithm: v.Algorithm, Derived: t.Derived, Convergent: t.Convergent}
-}
-
-// ifAwaitingDestruction returns the ID of a disabled key's active version if that awaits destruction, and otherwise "".
-// Requests are then rejected before their data is read, so that version stands for the one that they need.
-func ifAwaitingDestruction(tenant usecase.TenantView, active string) string {
-	if v := tenant.Version(active); v != nil && v.DestroyAt != 0 {
-		return active
-	}
-	return ""
 }

@@ -149,6 +149,7 @@ func (s *Service) Batch(
 	err := checkBatch(in)
 	if err == nil {
 		err = s.base.RetryIfChanged(ctx, c, &r, func() (err error) {
+			r.Items = nil // of an earlier attempt
 			if out, err = operate(&r); err == nil {
 				err = out.policyDenial()
 			}
@@ -236,6 +237,21 @@ func recordItems(r *audit.Record, in *BatchRequest, out *BatchResult) {
 	if r.KeyID = out.Items[0].KeyID; slices.ContainsFunc(out.Items, func(o BatchItemResult) bool { return o.KeyID == "" }) {
 		r.KeyID = ""
 	}
+}
+
+// attributeItems is keyuse.Service.Attribute for a batch of ciphertexts. It returns err, and names the versions in r.Items.
+func (s *Service) attributeItems(c *usecase.Call, err error, schemes Schemes, in *BatchRequest, r *audit.Record) error {
+	if fault.KeyOf(err) == "" {
+		return err
+	}
+
+	r.Items = make([]audit.Item, len(in.Items))
+	for i := range in.Items {
+		data := in.Items[i].Data
+		named := s.keyUse.Attribute(c, err, schemes(i).VersionOf(data))
+		r.Items[i] = audit.Item{KeyID: fault.KeyOf(named), In: len(data), Code: fault.Of(err).Code()}
+	}
+	return err
 }
 
 // isItemError reports whether an error affects only one item. Any other error aborts the batch.
@@ -392,7 +408,7 @@ func (b *BatchResult) split(dst []byte, ends []int) {
 func (s *Service) decryptBatch(ctx context.Context, c *usecase.Call, schemes Schemes, in *BatchRequest, r *audit.Record) (BatchResult, error) {
 	p, err := authorizeData(schemes(0), c, rbac.DecryptBatch, in.Context, r)
 	if err != nil {
-		return BatchResult{}, err
+		return BatchResult{}, s.attributeItems(c, err, schemes, in, r)
 	}
 	if err := s.base.ChargeContext(c, p.Context.Name, len(in.Items)); err != nil {
 		return BatchResult{}, err

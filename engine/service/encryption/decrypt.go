@@ -121,7 +121,7 @@ func (s *Service) decryptFrame(
 ) (*keyuse.Plan, DecryptedFrame, error) {
 	p, err := authorizeData(scheme, c, action, in.Context, r)
 	if err != nil {
-		return nil, DecryptedFrame{}, err
+		return nil, DecryptedFrame{}, s.keyUse.Attribute(c, err, scheme.VersionOf(in.Ciphertext))
 	}
 	if err := s.base.ChargeContext(c, p.Context.Name, 1); err != nil {
 		return nil, DecryptedFrame{}, err
@@ -312,6 +312,8 @@ func (s *Service) recheckDecrypt(
 // ciphertext header is untrusted, so it is checked against the stored version.
 func unusableCause(v *keys.Version, p *keyuse.Plan, f *envelope.Frame) fault.Cause {
 	switch {
+	case v != nil && !p.Covers(v) && p.DeletedVersion(keyuse.VersionChoice{KeyID: v.ID}) != nil:
+		return CauseKeyState
 	case !p.Covers(v) || v.KeyName != "":
 		return CauseKey
 	case !p.MayProcess(v):
@@ -333,7 +335,7 @@ func (s *Service) decoyDecrypt(f *envelope.Frame, in *DecryptRequest, cause faul
 	}
 	f.OpenDecoy(in.AssociatedData)
 
-	if cause == CauseKeyState { // only then is the header known to name a version of this context
+	if cause == CauseKeyState { // only then is the header known to name a version of this context, or of its predecessor
 		return VersionBlocked(strings.Clone(f.KeyID))
 	}
 	return DecryptFailed(cause)

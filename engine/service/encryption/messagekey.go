@@ -130,7 +130,7 @@ func (s *Service) issueMessageKeyAtEpoch(
 			err = s.base.ChargeContext(c, in.Context, 1)
 		}
 		if err != nil {
-			return MessageKeyResult{}, err
+			return MessageKeyResult{}, s.keyUse.Attribute(c, err, native{}.VersionOf(in.Head))
 		}
 		out, err := issue(ctx, c, plans, in, r)
 		if err == nil {

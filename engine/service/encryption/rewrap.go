@@ -72,7 +72,7 @@ type rewrappedItem struct {
 func (s *Service) rewrapBatch(ctx context.Context, c *usecase.Call, schemes Schemes, in *BatchRequest, r *audit.Record) (BatchResult, error) {
 	p, err := authorizeData(schemes(0), c, rbac.RewrapBatch, in.Context, r)
 	if err != nil {
-		return BatchResult{}, err
+		return BatchResult{}, s.attributeItems(c, err, schemes, in, r)
 	}
 	out := BatchResult{Items: make([]BatchItemResult, len(in.Items))}
 	work := make([]rewrappedItem, len(in.Items))

@@ -1,10 +1,12 @@
 package encryption
 
 import (
+	"bytes"
 	"context"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -25,6 +27,8 @@ type Scheme interface {
 	Encrypt(ctx context.Context, encrypter Encrypter, dst, plaintext, associated []byte) ([]byte, error)
 	// KeepsInput reports whether the caller needs the plaintext again after an encryption has returned err.
 	KeepsInput(err error) bool
+	// VersionOf returns the key version that a ciphertext's header names, if any.
+	VersionOf(ciphertext []byte) keyuse.VersionChoice
 	// Decrypt checks policies and decrypts. It takes and returns the audit record's list of violated policies.
 	Decrypt(
 		ctx context.Context, call *usecase.Call, action rbac.Action, plan *keyuse.Plan, in DecryptRequest, unmet string,
@@ -41,6 +45,11 @@ func (n native) forItem(int) Scheme { return n }
 
 func (native) Version(plan *keyuse.Plan) (*keys.Version, error) {
 	return keyuse.ActiveVersion{}.Version(plan)
+}
+
+func (native) VersionOf(ciphertext []byte) keyuse.VersionChoice {
+	f, _ := envelope.ReadHeader(bytes.NewReader(ciphertext)) // an invalid header names nothing
+	return keyuse.VersionChoice{KeyID: f.KeyID}
 }
 
 func (native) KeepsInput(error) bool { return false }

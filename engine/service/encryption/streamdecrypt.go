@@ -46,7 +46,10 @@ func (s *Service) decryptStream(
 		_, err := s.keyUse.Authorize(c, rbac.DecryptStream, in.Context)
 		return err
 	}); err != nil {
-		return err
+		return s.keyUse.Attribute(c, err, keyuse.VersionChoice{Hint: func() string {
+			f, _ := envelope.ReadHeader(src) // an invalid header names nothing
+			return f.KeyID
+		}})
 	}
 	f, err := envelope.ReadHeader(src)
 	var head []byte

@@ -133,7 +133,7 @@ func (s *Service) MACItems(
 	for restart := range keyuse.MaxRestarts {
 		p, row, err := key.Find()
 		if err != nil {
-			return MACBatchResult{}, err
+			return MACBatchResult{}, s.keyUse.Attribute(c, err, keyuse.VersionChoice{Number: key.Version})
 		}
 		if restart == 0 {
 			if err := s.base.ChargeContext(c, p.Context.Name, len(items)); err != nil {

@@ -92,7 +92,7 @@ func (s *Service) signingKeyFinder(
 	return func() (*keyuse.Plan, algs.Row, error) {
 		p, row, err := find()
 		if err != nil || !strings.HasPrefix(string(row.Name), "ECDSA") {
-			return p, row, err
+			return p, row, s.keyUse.Attribute(c, err, keyuse.VersionChoice{KeyID: in.VersionID})
 		}
 		size := signature.DigestBytes(algs.Canonical(in.Hash))
 		if weaker := row.With(weakerHashes[size]); weaker.SecurityBits < row.SecurityBits {

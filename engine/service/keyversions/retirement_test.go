@@ -29,7 +29,9 @@ func readersOf(w *testbed.Fixture) map[string]func() error {
 
 	batch := &encryption.BatchRequest{Context: name, Items: []encryption.BatchItem{{Data: frame}, {Data: []byte("no frame")}}}
 	firstItem := func(out encryption.BatchResult, err error) error {
-		w.Check(err)
+		if err != nil {
+			return err
+		}
 		if item := out.Items[0]; item.Err != nil && item.KeyID != "" {
 			w.T.Error("the response names the rejected version")
 		}
@@ -94,6 +96,25 @@ func TestEveryUseOfAnOldVersionCounts(t *testing.T) {
 		_, rejections := counted(auditquery.AwaitingDestruction)
 		if alerted := w.Engine.Admission.AttemptsBeforeDestruction(); rejections != attempts || alerted != attempts {
 			t.Fatalf("%s: got %d rejections and %d for the alert, want %d", name, rejections, alerted, attempts)
+		}
+	}
+}
+
+func TestAttemptsInADisabledContextCountForTheirVersion(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t, testbed.SearchOwnLog)
+	w.FreezeClock()
+	readers := readersOf(w)
+	old := auditquery.OfVersion(w.Version(w.Rotate("user-pii").Previous))
+	w.Check(testbed.ErrorOf(w.Engine.Contexts.SetContextDisabled(t.Context(), w.Owner(), "user-pii", true)))
+
+	for name, read := range readers {
+		w.Advance(time.Second)
+		err := read()
+
+		a := w.Engine.Audit.Evidence(t.Context(), w.Tenant, []auditquery.Material{old}).Of(old)
+		if err == nil || a.LastAttempt.UnixMilli() != w.Now().UnixMilli() || a.LastAttempter != "demo" {
+			t.Errorf("%s: got %v and %+v, want a counted attempt", name, err, a)
 		}
 	}
 }

@@ -72,6 +72,9 @@ func (s *Service) markServed(ctx context.Context, c *usecase.Call, o Object) {
 	}
 }
 
+// auditedMaterial is materialVersion as the key ID of an audit record. It marks the failed requests of authorized clients.
+const auditedMaterial = "v1"
+
 // use is an operation that needs an object's material.
 type use struct {
 	action rbac.Action
@@ -100,6 +103,10 @@ func (s *Service) useMaterial(ctx context.Context, c *usecase.Call, r *audit.Rec
 		_, o, err = s.findUsable(ctx, c, r, id, u)
 		return err
 	})
+
+	if err == nil {
+		r.KeyID = ""
+	}
 	return o, s.base.Finish(c, r, err)
 }
 
@@ -112,6 +119,8 @@ func (s *Service) findUsable(ctx context.Context, c *usecase.Call, r *audit.Reco
 	if err != nil {
 		return cl, Object{}, err
 	}
+
+	r.KeyID = auditedMaterial
 	if record.KMIP.Destroyed() {
 		return cl, Object{}, ErrDestroyed
 	}

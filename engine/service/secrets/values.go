@@ -46,6 +46,9 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 	}
 	value, stored, err := s.findVersion(tenant, ref, number)
 	r.KeyID = auditVersion(value.Number)
+	if errors.Is(err, ErrNoSecret) {
+		attributeMiss(r, tenant, ref, number)
+	}
 	if err != nil {
 		return value, err
 	}

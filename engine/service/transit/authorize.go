@@ -59,7 +59,7 @@ func (s *Service) transitPlanFor(c *usecase.Call, action rbac.Action, name strin
 		return nil, appErr
 	case !rbac.ApplicationMay(c.Subject, app, action, key.Context.Name):
 		return nil, keyuse.DeniedInContext(c.Subject, action, name) // the same error as for a missing key
-	case key.Context.TransitDeleted(): // all its versions await destruction, and the active one stands for them
+	case key.Context.TransitDeleted(): // see keyuse.Service.Attribute
 		return nil, fault.Wrap(ErrNoKey.Kind, ErrNoKey.Op, ErrNoKey.Detail, ErrNoKey).ForKey(key.ActiveKey())
 	case key.NamedKey != nil:
 		return s.keyUse.KeyPlanFor(c, action.OnNamedKey(), name)

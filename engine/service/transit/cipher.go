@@ -44,6 +44,10 @@ func (t *message) Authorize(c *usecase.Call, action rbac.Action, name string) (*
 	return t.service.authorizeTransit(c, action, name)
 }
 
+func (t *message) VersionOf([]byte) keyuse.VersionChoice {
+	return keyuse.VersionChoice{Number: t.source}
+}
+
 // KeepsInput lets the caller create a missing key and retry.
 func (*message) KeepsInput(err error) bool { return errors.Is(err, ErrNoKey) }
 
@@ -145,7 +149,29 @@ func (s *Service) openTransit(
 			err = otherErr
 		}
 	}
-	return o, err
+	return o, attributeToDeleted(p, in, err)
+}
+
+// attributeToDeleted has a failed decryption name the version of a deleted key that had the name, if the ciphertext may
+// belong to it.
+func attributeToDeleted(p *keyuse.Plan, in *decryption, err error) error {
+	failure, ok := errors.AsType[*fault.Error](err)
+	if !ok || failure.Kind != fault.DecryptFailed || failure.KeyID != "" {
+		return err
+	}
+
+	deleted := p.DeletedVersion(keyuse.VersionChoice{Number: in.source})
+	if deleted == nil {
+		return err
+	}
+	if f, parseErr := envelope.Parse(in.Ciphertext); parseErr == nil { // its header is exact
+		deleted = p.DeletedVersion(keyuse.VersionChoice{KeyID: f.KeyID})
+	}
+
+	if deleted == nil {
+		return err
+	}
+	return failure.ForKey(deleted.ID)
 }
 
 // openWithOwnKey is openTransit without the other versions that a restore has kept under the ciphertext's number.

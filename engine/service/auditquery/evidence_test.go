@@ -1,0 +1,183 @@
+package auditquery_test
+
+import (
+	"testing"
+	"time"
+
+	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/material/keyuse"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/auditquery"
+	"cryptoserve/engine/service/keyops"
+	"cryptoserve/engine/service/secrets"
+	"cryptoserve/engine/service/transit"
+	"cryptoserve/engine/usecase"
+)
+
+func activityOf(w *testbed.Fixture, m auditquery.Material) auditquery.Activity {
+	w.T.Helper()
+	evidence := w.Engine.Audit.Evidence(w.T.Context(), w.Tenant, []auditquery.Material{m})
+	if len(evidence.Gaps) > 0 {
+		w.T.Fatalf("got gaps %q", evidence.Gaps)
+	}
+	return evidence.Of(m)
+}
+
+// wantAttempt checks whether a request counts as an attempt to use the material.
+func wantAttempt(w *testbed.Fixture, name string, m auditquery.Material, want bool, request func()) {
+	w.T.Helper()
+	w.Advance(time.Second)
+	request()
+
+	a := activityOf(w, m)
+	counted := a.LastAttempt.UnixMilli() == w.Now().UnixMilli()
+	if counted != want || counted && !a.QuietAt().Equal(a.LastAttempt.Add(loss.QuietPeriod)) {
+		w.T.Errorf("%s: got %+v after %+v, want an attempt: %v", name, a, w.Audit.Last.Load(), want)
+	}
+}
+
+func forced(c *usecase.Call) *usecase.Call {
+	c.Force = true
+	return c
+}
+
+func TestAttemptsOnNamedKeysCount(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t, testbed.SearchOwnLog)
+	w.FreezeClock()
+	ctx, ops := t.Context(), w.Engine.KeyOps
+	stranger := w.NewApplication(w.Tenant, "stranger", "payment-data")
+
+	type route func(c *usecase.Call, v *keys.Version) error
+	ref := func(v *keys.Version) keyuse.VersionRef { return keyuse.VersionRef{Key: v.KeyName, KeyID: v.ID} }
+	for algorithm, routes := range map[algs.Name]map[string]route{
+		algs.Ed25519: {
+			"sign": func(c *usecase.Call, v *keys.Version) error {
+				return testbed.ErrorOf(ops.Sign(ctx, c, &keyops.SignRequest{Key: v.KeyName, Version: 1}))
+			},
+			"sign by ID, as PKCS#11 does": func(c *usecase.Call, v *keys.Version) error {
+				return testbed.ErrorOf(ops.Sign(ctx, c, &keyops.SignRequest{Key: v.KeyName, VersionID: v.ID}))
+			},
+			"verify": func(c *usecase.Call, v *keys.Version) error {
+				return testbed.ErrorOf(ops.Verify(ctx, c, &keyops.VerifyRequest{SignRequest: keyops.SignRequest{Key: v.KeyName}, KeyID: v.ID}))
+			},
+			"transit verify": func(c *usecase.Call, v *keys.Version) error {
+				return testbed.ErrorOf(w.Engine.Transit.Verify(ctx, c, &transit.SignRequest{Key: v.KeyName}, []byte("vault:v1:AAAA")))
+			},
+		},
+		algs.HMACSHA256: {
+			"MAC": func(c *usecase.Call, v *keys.Version) error {
+				return testbed.ErrorOf(ops.MAC(ctx, c, &keyops.MACRequest{Key: v.KeyName, Version: 1}))
+			},
+			"verify MAC": func(c *usecase.Call, v *keys.Version) error {
+				return testbed.ErrorOf(ops.VerifyMAC(ctx, c, &keyops.MACVerifyRequest{MACRequest: keyops.MACRequest{Key: v.KeyName, Version: 1}}))
+			},
+		},
+		algs.MLKEM768: {"decapsulate": func(c *usecase.Call, v *keys.Version) error {
+			return testbed.ErrorOf(ops.Decapsulate(ctx, c, ref(v), []byte("x")))
+		}},
+		algs.X25519: {"agree": func(c *usecase.Call, v *keys.Version) error {
+			return testbed.ErrorOf(ops.Agree(ctx, c, &keyops.AgreeRequest{VersionRef: ref(v), Peer: v.Public}))
+		}},
+	} {
+		name := w.NewKey(algorithm, keys.Host)
+		old := w.Store.View().Tenant(w.Tenant).NamedKeyVersions(name)[0]
+		w.Check(testbed.ErrorOf(w.Engine.NamedKeys.RotateKey(ctx, w.Owner(), name)))
+		w.Check(testbed.ErrorOf(w.Engine.KeyVersions.DestroyVersion(ctx, w.Owner(), old.ID, "retired", nil)))
+
+		for range 2 { // the key is enabled, and then disabled
+			for route, try := range routes {
+				m := auditquery.OfVersion(old)
+				wantAttempt(w, route, m, true, func() { _ = try(w.Call(), old) })
+				wantAttempt(w, route+" without permission", m, false, func() { _ = try(w.ApplicationCall(stranger), old) })
+			}
+			w.Check(testbed.ErrorOf(w.Engine.NamedKeys.SetKeyDisabled(ctx, w.Owner(), name, true)))
+		}
+	}
+}
+
+func TestAttemptsOnADeletedKeyOutliveItsName(t *testing.T) {
+	t.Parallel()
+	w := testbed.NewTransitKeyFixture(t, testbed.SearchOwnLog)
+	w.FreezeClock()
+	const name = "t-orders"
+
+	w.CreateTransitKey(transit.KeySpec{Name: name})
+	first := auditquery.OfVersion(w.Version(w.ActiveKey(name)))
+	sealed := w.TransitSealed(transit.Request{Key: name})
+	mac, err := w.Engine.Transit.HMAC(t.Context(), w.Call(), &transit.HMACRequest{Key: name})
+	w.Check(err)
+
+	w.Check(testbed.ErrorOf(w.Engine.Contexts.RotateContext(t.Context(), forced(w.Owner()), name)))
+	w.Check(testbed.ErrorOf(w.ConfigureTransitKey(name, transit.KeyConfig{DeletionAllowed: new(true)})))
+	w.Check(w.Engine.Transit.DeleteKey(t.Context(), w.Call(), name))
+
+	for _, state := range []string{"deleted", "reused"} {
+		if state == "reused" {
+			w.CreateTransitKey(transit.KeySpec{Name: name})
+		}
+
+		wantAttempt(w, state+", decrypt", first, true, func() { _, _ = w.TransitDecrypt(sealed) })
+		wantAttempt(w, state+", verify", first, true, func() {
+			_, _ = w.Engine.Transit.VerifyHMAC(t.Context(), w.Call(), &transit.HMACRequest{Key: name}, mac.Data)
+		})
+	}
+
+	if a := activityOf(w, auditquery.OfVersion(w.Version(w.ActiveKey(name)))); !a.QuietAt().IsZero() {
+		t.Errorf("the new key has the activity %+v", a)
+	}
+}
+
+func TestEvidenceOfSecretVersions(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t, testbed.SearchOwnLog)
+	w.FreezeClock()
+	ctx, service, ref := t.Context(), w.Engine.Secrets, testbed.StoredSecret
+
+	caller := w.WriteSecret("one")
+	write := func() { w.Check(testbed.ErrorOf(service.WriteSecret(ctx, caller(), ref, []byte("next"), nil))) }
+	read := func(c *usecase.Call, number uint32) func() {
+		return func() { _, _ = service.ReadSecret(ctx, c, ref, number) }
+	}
+	version := func(path string, number uint32) auditquery.Material {
+		return auditquery.OfSecretVersion(w.Store.View().Tenant(w.Tenant).SecretVersion(ref.Store, path, number))
+	}
+
+	write()
+	read(caller(), 0)()
+	if old, current := activityOf(w, version(ref.Path, 1)), activityOf(w, version(ref.Path, 2)); !old.QuietAt().IsZero() ||
+		current.LastUser != "database" {
+		t.Errorf("got %+v and %+v, want a use of the current version only", old, current)
+	}
+
+	w.Check(service.DeleteSecretVersions(ctx, caller(), ref, nil))
+	wantAttempt(w, "deleted", version(ref.Path, 2), true, read(caller(), 0))
+	wantAttempt(w, "without permission", version(ref.Path, 2), false, read(w.Call(), 2))
+
+	w.Check(testbed.ErrorOf(service.DestroySecret(ctx, caller(), ref, secrets.Destruction{All: true})))
+	wantAttempt(w, "removed", version(ref.Path, 1), true, read(caller(), 1))
+	wantAttempt(w, "removed, current", version(ref.Path, 2), true, read(caller(), 0))
+	wantAttempt(w, "removed, without permission", version(ref.Path, 2), false, read(w.Call(), 0))
+
+	w.Advance(time.Second)
+	write()
+	var aside string
+	for s := range w.Store.View().Tenant(w.Tenant).SecretsIn(ref.Store, entity.Span{Prefix: ref.Path + "."}) {
+		aside = s.Path
+	}
+	if a := activityOf(w, version(ref.Path, 1)); !a.QuietAt().IsZero() {
+		t.Errorf("the new secret has the activity %+v", a)
+	}
+
+	w.Advance(48 * time.Hour)
+	read(caller(), 1)()
+	if a := activityOf(w, version(aside, 1)); !a.LastUse.IsZero() || a.LastAttempt.IsZero() {
+		t.Errorf("the former secret has the activity %+v, want only its attempt", a)
+	}
+	wantAttempt(w, "reused path", version(aside, 2), true, read(caller(), 2))
+}
+
+func TestMain(m *testing.M) { testbed.Main(m) }
