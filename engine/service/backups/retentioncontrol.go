@@ -69,7 +69,8 @@ func currentSchedule(view usecase.View) *entity.BackupSchedule {
 // weakenings describes each way in which a schedule would leave fewer backups, or more recent ones only.
 func weakenings(view usecase.View, next *entity.BackupSchedule) (list []string) {
 	old := currentSchedule(view)
-	wasOn, isOn := old.EveryMinutes > 0, next.EveryMinutes > 0
+	wasOn := old.EveryMinutes > 0
+	isOn := next.EveryMinutes > 0
 	neverBackedUp := old.Revision == 0 && len(view.BackupRuns()) == 0
 	switch {
 	case !wasOn && isOn && !neverBackedUp:
@@ -147,7 +148,8 @@ func (s *Service) approveSchedule(
 	}
 
 	r := c.Begin(rbac.SetBackupSchedule)
-	r.Resource, r.Cause = consent.Request, "asked"
+	r.Resource = consent.Request
+	r.Cause = "asked"
 	if err := s.base.CommitAs(ctx, c, &r, user, consent); err != nil {
 		return nil, err
 	}

@@ -49,7 +49,8 @@ func TestBackupsThatNeedARetiredMasterKeyAreMarked(t *testing.T) {
 	for _, b := range list.Backups {
 		marked := strings.Contains(b.Problem, "needs master key generation 2, which was retired")
 		if marked != (b.ID == dependent) || marked != (b.Rehearsed == nil) {
-			t.Errorf("%s has the problem %q and the rehearsal %+v; only %s needs the key", b.ID, b.Problem, b.Rehearsed, dependent)
+			t.Errorf("%s has the problem %q and the rehearsal %+v; only %s needs the key",
+				b.ID, b.Problem, b.Rehearsed, dependent)
 		}
 	}
 
