@@ -2938,8 +2938,8 @@ paths:
       operationId: destroyLegacyImport
       summary: Schedules the destruction of an imported master key with all of its key versions
       description: >-
-        The keys stop working immediately and are destroyed after the tenant's waiting period. The request is rejected if one of
-        them decrypted anything within the last waiting period.
+        The keys stop working immediately and are destroyed after the tenant's waiting period. Unless it is forced, the
+        request is rejected if one of them decrypted anything within the last 30 days or the last waiting period.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -2954,7 +2954,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/CompromiseRequest" }
+            schema: { $ref: "#/components/schemas/DestroyLegacyRequest" }
       responses:
         "200":
           description: The destruction is scheduled.
@@ -2964,7 +2964,7 @@ paths:
             Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
           content:
             application/json:
-              schema: { type: object, additionalProperties: false }
+              schema: { $ref: "#/components/schemas/ScheduledDestruction" }
         "202":
           description: The operation is pending approval. Nothing has changed.
           headers:
@@ -3302,7 +3302,8 @@ paths:
       summary: Schedules the destruction of a secret or some of its versions
       description: >-
         The versions are unreadable immediately and are erased after the waiting period. The waiting period and approval
-        rule for key destruction apply.
+        rule for key destruction apply. Unless it is forced, a user's request is rejected if a version that is not deleted
+        was read in the last 30 days.
       tags: [secrets]
       x-roles: [application, admin, owner]
       x-states: [operational, degraded]
@@ -3323,7 +3324,7 @@ paths:
             Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
           content:
             application/json:
-              schema: { $ref: "#/components/schemas/Empty" }
+              schema: { $ref: "#/components/schemas/ScheduledDestruction" }
         "202":
           description: The operation is pending approval. Nothing has changed.
           headers:
@@ -11740,7 +11741,7 @@ components:
       required: [act]
       properties:
         act: { $ref: "#/components/schemas/ActName" }
-        target: { type: string, maxLength: 4096, description: "The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT, APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use STORE/PATH@VERSIONS, where VERSIONS is latest, all, or numbers separated by commas." }
+        target: { type: string, maxLength: 4096, description: "The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT, APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a minimum version, use NAME or NAME/VERSION. For a secret, use STORE/PATH@VERSIONS, where VERSIONS is latest, all, or numbers separated by commas." }
     ActName:
       type: string
       maxLength: 64
@@ -12377,6 +12378,12 @@ components:
           description: >-
             Overrides the tenant's waiting period, but cannot be less than the minimum in the node's configuration. Only
             users may set it.
+        force:
+          type: boolean
+          description: >-
+            Proceeds even if there is evidence that data could be lost, and keeps later attempts or missing records from
+            delaying the erasure. If the destruction is already scheduled, it gets its original date back. Only users
+            may set it.
     KMIPObject:
       type: object
       additionalProperties: false
@@ -12417,6 +12424,7 @@ components:
           type: array
           items: { $ref: "#/components/schemas/KMIPAttribute" }
           description: The values that undoing the locks has just removed, with byte strings in hexadecimal. Only the request that undoes them returns them.
+        warning: { type: string, maxLength: 1024, description: Only in the response to a destruction that was forced before cluster protocol version 9. Its date may slip. }
     KMIPNameConflict:
       type: object
       additionalProperties: false
@@ -12467,6 +12475,7 @@ components:
       properties:
         destroyed: { type: integer, minimum: 0 }
         remaining: { type: integer, minimum: 0, description: The number of objects that another request would have to destroy. }
+        warning: { type: string, maxLength: 1024, description: Present if a destruction was forced before cluster protocol version 9. Its date may slip. }
     ImportKMIPObjectRequest:
       type: object
       additionalProperties: false
@@ -12497,6 +12506,11 @@ components:
           minimum: 0
           maximum: 366
           description: Overrides the tenant's waiting period, but cannot be less than the minimum in the node's configuration.
+        force:
+          type: boolean
+          description: >-
+            Proceeds even if there is evidence that data could be lost, and keeps later attempts or missing records from
+            delaying the erasure. If the destruction is already scheduled, it gets its original date back.
     Issuer:
       type: object
       additionalProperties: false
@@ -13904,6 +13918,27 @@ components:
           description: >-
             The number of days to wait before destruction. It overrides the tenant's waiting period, but cannot be less
             than the minimum in the node's configuration.
+        force:
+          type: boolean
+          description: >-
+            Proceeds even if there is evidence that data could be lost, and keeps later attempts or missing records from
+            delaying the erasure. If the destruction is already scheduled, it gets its original date back.
+    DestroyLegacyRequest:
+      type: object
+      additionalProperties: false
+      required: [reason]
+      properties:
+        reason: { type: string, minLength: 1, maxLength: 512 }
+        force:
+          type: boolean
+          description: >-
+            Proceeds even if there is evidence that data could be lost, and keeps later attempts or missing records from
+            delaying the erasure. If the destruction is already scheduled, it gets its original date back.
+    ScheduledDestruction:
+      type: object
+      additionalProperties: false
+      properties:
+        warning: { type: string, maxLength: 1024, description: Present if a destruction was forced before cluster protocol version 9. Its date may slip. }
     MinimumVersion:
       type: object
       description: A minimum key version. Lower versions cannot be used.
@@ -13914,7 +13949,8 @@ components:
         warning:
           type: string
           maxLength: 32768
-          description: Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies, or if applications may hold message keys of a blocked version.
+          description: Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies.
+        force: { type: boolean, description: "Only in requests. Proceeds even if a blocked version has valid message keys or serves lookups." }
     KeyRotation:
       type: object
       additionalProperties: false

@@ -142,11 +142,11 @@ func (e *Engine) addKeyManagement(base *usecase.Base, c *Config, fips *fipsgate.
 	})
 	e.KeyVersions = keyversions.New(base, keyversions.Deps{
 		Keyring: e.keyring, NamedKeys: e.NamedKeys, MinDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
-		Erasures: e.erasures,
+		Audit: e.Audit, Erasures: e.erasures,
 	})
 	e.Imports = keyimport.New(base, keyimport.Deps{
 		FIPS: fips, Keyring: e.keyring, HSM: e.hsm, KeyVersions: e.KeyVersions, NamedKeys: e.NamedKeys,
-		Erasures: e.erasures,
+		Audit: e.Audit, Erasures: e.erasures,
 	})
 	e.Compliance = compliance.New(base, compliance.Deps{
 		HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.keyring, Nodes: e.Nodes, Policies: e.Policies, PolicyCache: rules,
@@ -173,7 +173,7 @@ func (e *Engine) addDataOperations(base *usecase.Base, fips *fipsgate.Gate) (err
 		HSMKeys: e.HSMKeys, KeyOps: e.KeyOps, Keyring: e.keyring, KeyUse: e.keyUse, KeyVersions: e.KeyVersions,
 		NamedKeys: e.NamedKeys,
 	})
-	storage := secrets.Config{Keyring: e.keyring, DestroyWait: e.KeyVersions.DestroyWait, Erasures: e.erasures}
+	storage := secrets.Config{Keyring: e.keyring, DestroyWait: e.KeyVersions.DestroyWait, Audit: e.Audit, Erasures: e.erasures}
 	e.Secrets = secrets.New(base, storage)
 	e.KMIP = kmipobjects.New(base, kmipobjects.Config{
 		Config: storage, Random: e.hsm.Random, CheckFIPS: fips.Check, SlowWork: e.Admission.SlowWork,

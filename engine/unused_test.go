@@ -24,7 +24,6 @@ var uncalled = map[string]string{
 	"appliance/console.field.Revealed":          "A template calls it",
 	"appliance/console.field.Rows":              "A template calls it",
 	"appliance/console.formSpec.CancelLabel":    "A template calls it",
-	"engine/fault.NeedsVersion":                 "CONTRIBUTING.md prescribes it for the open protocol version",
 	"softhsm.Install":                           "The Makefile runs it through softhsm-install",
 	"tools/cryptoserve.versionsFlag.Repeatable": "It marks the type for a type assertion",
 

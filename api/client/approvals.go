@@ -11,6 +11,8 @@ import (
 type Changed[T any] struct {
 	Result   T
 	Approval *wire.Approval
+	// Warning is the node's warning about an operation that has no other result.
+	Warning string
 }
 
 // Decide approves or rejects another user's approval request.

@@ -29,7 +29,7 @@ func (c *Client) CancelLegacyDestruction(ctx context.Context, master uint32) err
 // with all of its key versions. The operation may require approval.
 func (c *Client) DestroyLegacyImport(ctx context.Context, master uint32, reason string) (Changed[struct{}], error) {
 	to := apiPath("legacy-imports", strconv.FormatUint(uint64(master), 10), "destroy")
-	return callApprovable[struct{}](ctx, c, post(to, wire.CompromiseRequest{Reason: reason}))
+	return callDestruction(ctx, c, post(to, wire.DestroyLegacyRequest{Reason: reason}))
 }
 
 // KeyUsage returns the superseded key versions that have been used since they were replaced. An empty contextName

@@ -890,21 +890,6 @@ func (c *Client) UndeleteSecretVersions(ctx context.Context, store string, req w
 	return err
 }
 
-// DestroySecret schedules the destruction of a secret or some of its versions.
-//
-// The versions are unreadable immediately and are erased after the waiting period. The waiting period and approval
-// rule for key destruction apply.
-//
-// It calls POST /api/v1/secret-stores/{store}/destroy. It is not retried if the outcome of an attempt is unknown.
-func (c *Client) DestroySecret(ctx context.Context, store string, req wire.DestroySecretRequest) (Changed[struct{}], error) {
-	return callApprovable[struct{}](ctx, c, operation{
-		method:        http.MethodPost,
-		endpoint:      apiPath("secret-stores", store, "destroy"),
-		body:          req,
-		authenticated: true,
-	})
-}
-
 // CancelSecretDestruction cancels the scheduled destruction of versions of a secret.
 //
 // Without versions, it applies to every version.

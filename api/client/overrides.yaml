@@ -11,7 +11,7 @@ skip: [
   auditAttestation,
   auditFile, auditLogs, auditLines, publicKey, keyUsage, cancelLegacyDestruction, destroyLegacyImport,
   beginPasskeySignIn, approve, reject, readBackup, state, listKeyStores, discoverKeys, macBatch,
-  readSecretMetadata, listKMIPObjects,
+  readSecretMetadata, destroySecret, listKMIPObjects,
   checkFIPS, reviewAccess, listSigningObjects,
   # For browsers and probes.
   beginSignIn, finishSignIn, live, ready, openapi, openapiJSON,

@@ -139,6 +139,8 @@ func TestApproverSeesWhatTheRequesterSaw(t *testing.T) {
 	f := newFixture(t)
 	f.requireApproval(entity.ActionDestroyKey)
 	f.mustRun(`POST /api/v1/crypto/encrypt {"context":"user-pii","plaintext":"AA=="}`, "POST "+piiPath+"/rotate {}")
+	f.mustRun("PUT " + piiPath + `/minimum-version {"version":2,"force":true}`)
+	f.Clock.Advance(2 * time.Minute) // the message keys expire
 	asked := decodeResponse[wire.ActPlan](t, f.run(`POST /api/v1/plan {"act":"key.destroy","target":"<user-pii-1>"}`), http.StatusOK).Effects
 	f.mustRun(`POST /api/v1/key-versions/<user-pii-1>/destroy {"reason":"old"}`)
 	seen := f.impactFor(t, bob)
@@ -170,9 +172,10 @@ func TestImpactReportsARequestThatNoLongerApplies(t *testing.T) {
 		request string
 		change  func(*fixture)
 	}{
-		"already scheduled": {"ScheduleDestruction", func(f *fixture) {
+		"already erased": {"ScheduleDestruction", func(f *fixture) {
 			f.changeSettings(func(s *entity.Settings) { s.Approvals = nil })
 			f.Apply(statetest.Destruction(enginetest.TenantID, f.ids["invoices-1"]))
+			f.Apply(command.DestroyVersion{Tenant: enginetest.TenantID, Key: f.ids["invoices-1"], At: f.Clock.Now().UnixMilli()})
 		}},
 		"settings changed": {"ChangeSettings", func(f *fixture) {
 			first := *f.tenant().Approval(f.vars[".id"])

@@ -122,14 +122,12 @@ func (s *Server) cancelLegacyDestruction(x *exchange) error {
 	return x.respondEmpty(s.config.Engine.Imports.CancelLegacyDestruction(x.r.Context(), &x.call, number))
 }
 
-func (s *Server) destroyLegacy(x *exchange, in *wire.CompromiseRequest) error {
+func (s *Server) destroyLegacy(x *exchange, in *wire.DestroyLegacyRequest) error {
 	number, err := parseLegacyMasterNumber(x)
 	if err != nil {
 		return err
 	}
-	approval, err := s.config.Engine.Imports.DestroyLegacy(x.r.Context(), &x.call, number, in.Reason)
-	if err == nil && approval != nil {
-		return x.respondPendingApproval(approval)
-	}
-	return x.respondEmpty(err)
+
+	x.call.Force = in.Force
+	return x.respondDestruction(s.config.Engine.Imports.DestroyLegacy(x.r.Context(), &x.call, number, in.Reason))
 }

@@ -52,19 +52,29 @@ func (s *Server) importKMIPObject(x *exchange, in *wire.ImportKMIPObjectRequest)
 }
 
 func (s *Server) destroyKMIPObject(x *exchange, in *wire.DestroyKMIPObjectRequest) error {
-	d, approval, err := s.config.Engine.KMIP.DestroyKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), kmipobjects.Destruction(*in))
-	if err == nil && approval != nil {
-		return x.respondPendingApproval(approval)
+	x.call.Force = in.Force
+	how := kmipobjects.Destruction{Reason: in.Reason, WaitDays: in.WaitDays}
+	d, approval, err := s.config.Engine.KMIP.DestroyKMIPObject(x.r.Context(), &x.call, x.params.ByName("object"), how)
+	switch {
+	case err != nil:
+		return err
+	case approval != nil:
+		return x.respondPendingApproval(approval, x.call.Warning)
 	}
-	return respondAs(x, wireKMIPObject)(d, err)
+
+	object := wireKMIPObject(d)
+	object.Warning = x.call.Warning
+	return x.respond(object)
 }
 
 func (s *Server) destroyKMIPObjects(x *exchange, in *wire.DestroyKMIPObjectRequest) error {
-	p, approval, err := s.config.Engine.KMIP.DestroyKMIPObjects(x.r.Context(), &x.call, x.params.ByName("store"), kmipobjects.Destruction(*in))
+	x.call.Force = in.Force
+	how := kmipobjects.Destruction{Reason: in.Reason, WaitDays: in.WaitDays}
+	p, approval, err := s.config.Engine.KMIP.DestroyKMIPObjects(x.r.Context(), &x.call, x.params.ByName("store"), how)
 	if err == nil && approval != nil {
-		return x.respondPendingApproval(approval)
+		return x.respondPendingApproval(approval, x.call.Warning)
 	}
-	return x.respondOrError(wire.DestroyedKMIPObjects(p), err)
+	return x.respondOrError(wire.DestroyedKMIPObjects{Destroyed: p.Destroyed, Remaining: p.Remaining, Warning: x.call.Warning}, err)
 }
 
 func (s *Server) recoverKMIPObject(x *exchange) error {

@@ -17,12 +17,12 @@ import (
 
 const (
 	kmipObjects    = "/api/v1/kmip/objects"
-	destroyKMIPKey = "POST " + kmipObjects + `/id-1/destroy {"reason":"retired","wait_days":30}`
+	destroyKMIPKey = "POST " + kmipObjects + `/id-1/destroy {"reason":"retired","wait_days":30,"force":true}`
 	recoverKMIPKey = "POST " + kmipObjects + "/id-1/recover {}"
 	unlockKMIPKey  = "POST " + kmipObjects + "/id-1/unlock {}"
 	importKMIPKey  = "POST " + kmipObjects + `/17/import {"store":"array","type":"symmetric-key","algorithm":"AES","bits":128,` +
 		`"opaque":false,"state":"active","names":["old"],"material":"MDEyMzQ1Njc4OWFiY2RlZg=="}`
-	destroyArray = `POST /api/v1/kmip/stores/array/destroy-objects {"reason":"retired","wait_days":30}`
+	destroyArray = `POST /api/v1/kmip/stores/array/destroy-objects {"reason":"retired","wait_days":30,"force":true}`
 )
 
 var kmipObjectOperations = map[string]operation{
@@ -123,8 +123,11 @@ func TestRetiringAKMIPStore(t *testing.T) {
 	const store = "/api/v1/secret-stores/array"
 	f.expectResponse(recoverKMIPKey, 409, "not destroyed")
 	f.expectResponse("POST "+kmipObjects+`/id-1/destroy {"reason":""}`, 400, "reason")
+	f.expectResponse("POST "+kmipObjects+`/id-1/destroy {"reason":"retired"}`, 409, "have a client revoke")
+	f.expectResponse(`POST /api/v1/kmip/stores/array/destroy-objects {"reason":"retired"}`, 409, "object id-1")
 	f.expectResponse(destroyKMIPKey, 200, `"erase_at"`)
-	f.expectResponse(destroyKMIPKey, 409, "already destroyed")
+	f.expectResponse("POST "+kmipObjects+`/id-1/destroy {"reason":"again"}`, 409, "already destroyed")
+	f.expectResponse(destroyKMIPKey, 200, `"erase_at"`)
 	f.AddKMIPObject("array", "id-3", enginetest.KMIPKey("main"))
 	f.expectResponse(recoverKMIPKey, 200, `"state":"active"`, `"main (id-1)"`)
 	if r := f.Audit.Last(t); r.Resource != "id-1" {

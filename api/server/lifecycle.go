@@ -8,6 +8,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/usecase"
 )
@@ -90,6 +91,7 @@ func (s *Server) compromiseVersion(x *exchange, in *wire.CompromiseRequest) erro
 }
 
 func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
+	x.call.Force = in.Force
 	out, err := s.config.Engine.KeyVersions.DestroyVersion(x.r.Context(), &x.call, x.params.ByName("version"), in.Reason,
 		in.WaitDays)
 	switch {
@@ -105,6 +107,14 @@ func (s *Server) destroyVersion(x *exchange, in *wire.DestroyRequest) error {
 	return x.respond(resp)
 }
 
+// respondDestruction responds to a destruction that has no result.
+func (x *exchange) respondDestruction(approval *entity.Approval, err error) error {
+	if err == nil && approval != nil {
+		return x.respondPendingApproval(approval, x.call.Warning)
+	}
+	return x.respondOrError(wire.ScheduledDestruction{Warning: x.call.Warning}, err)
+}
+
 // minimumChange returns a handler that sets the minimum version of the context or key in a path parameter.
 func minimumChange(
 	param string, set func(*keyversions.Service, context.Context, *usecase.Call, string, uint32) (string, error),
@@ -114,6 +124,7 @@ func minimumChange(
 			return fault.BadField("warning", "appears only in responses; omit it")
 		}
 
+		x.call.Force = in.Force
 		warning, err := set(s.config.Engine.KeyVersions, x.r.Context(), &x.call, x.params.ByName(param), in.Version)
 		return x.respondOrError(wire.MinimumVersion{Version: in.Version, Warning: warning}, err)
 	})

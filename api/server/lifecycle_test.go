@@ -16,7 +16,7 @@ const (
 	newVersionPath = "/api/v1/key-versions/<invoices-2>" // active
 	withReason     = ` {"reason":"why"}`
 	suspendVersion = "POST " + newVersionPath + "/suspend" + withReason
-	destroyVersion = "POST " + oldVersionPath + `/destroy {"reason":"why","wait_days":33}`
+	destroyVersion = "POST " + oldVersionPath + `/destroy {"reason":"why","wait_days":33,"force":true}`
 )
 
 var lifecycleOperations = map[string]operation{
@@ -83,9 +83,9 @@ func TestDestroyThatNeedsApproval(t *testing.T) {
 		p.Errors[0].Field != "wait_days" {
 		t.Errorf("a waiting period of 0: %+v", p)
 	}
-	a := f.run(destroy + `{"reason":"ask"}`)
+	a := f.run(destroy + `{"reason":"ask","force":true}`)
 	got := decodeResponse[wire.Approval](t, a, http.StatusAccepted)
-	if got.Act != "key.destroy" || got.Resource != f.ids["invoices-1"] || got.State != "pending" || got.Required != 1 ||
+	if got.Act != "key.destroy" || got.Resource != f.ids["invoices-1"]+entity.ForcedMark || got.State != "pending" || got.Required != 1 ||
 		got.Requester != alice || got.Reason != "ask" || a.Header.Get("Location") != "/api/v1/approvals/"+got.ID {
 		t.Errorf("got %v: %s, want alice's pending key.destroy of invoices-1 (1 approver, reason ask) and its Location",
 			a.Header, a.body)

@@ -81,9 +81,9 @@ var updateRequests = map[string]struct {
 	"setAuditHold":       {wire.SetAuditHoldRequest{}, "name reason from to"},
 	"setBackupSchedule": {wire.BackupSchedule{}, `
 		every_minutes target keep days weeks months rehearse_minutes revision`},
-	"setContextMinimum": {wire.MinimumVersion{}, "version warning"},
+	"setContextMinimum": {wire.MinimumVersion{}, "version warning force"},
 	"setIssuerKeys":     {wire.SetIssuerKeysRequest{}, "jwks discovery"},
-	"setKeyMinimum":     {wire.MinimumVersion{}, "version warning"},
+	"setKeyMinimum":     {wire.MinimumVersion{}, "version warning force"},
 	"setKeyRotation":    {wire.KeyRotation{}, "days"},
 	"setUserRoles":      {wire.RolesRequest{}, "roles"},
 }

@@ -159,13 +159,12 @@ func (s *Server) destroySecret(x *exchange, in *wire.DestroySecretRequest) error
 	if err := x.checkSecretPlan(in.Path, in.Versions, in.All); err != nil {
 		return err
 	}
+
+	x.call.Force = in.Force
 	approval, err := s.config.Engine.Secrets.DestroySecret(x.r.Context(), &x.call, x.secretRef(in.Path), secrets.Destruction{
 		Versions: in.Versions, All: in.All, Reason: in.Reason, WaitDays: in.WaitDays,
 	})
-	if err == nil && approval != nil {
-		return x.respondPendingApproval(approval)
-	}
-	return x.respondEmpty(err)
+	return x.respondDestruction(approval, err)
 }
 
 func (s *Server) cancelSecretDestruction(x *exchange, in *wire.SecretVersionsRequest) error {

@@ -303,7 +303,7 @@ func TestCertifiedVersionsSignUntilStopped(t *testing.T) {
 		"compromised":        {stop: "POST <old>/compromise" + withReason},
 		"suspended":          {"POST <old>/suspend", "POST <old>/resume"},
 		"active suspended":   {"POST <new>/suspend", "POST <new>/resume"},
-		"scheduled":          {"POST <old>/destroy" + withReason, "POST <old>/cancel-destroy"},
+		"scheduled":          {`POST <old>/destroy {"reason":"why","force":true}`, "POST <old>/cancel-destroy"},
 		"key disabled":       {"POST /api/v1/keys/invoices/disable", "POST /api/v1/keys/invoices/enable"},
 		"below the minimum":  {`PUT /api/v1/keys/invoices/minimum-version {"version":3}`, `PUT /api/v1/keys/invoices/minimum-version {"version":1}`},
 		"deactivated before": {},

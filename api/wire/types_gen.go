@@ -1896,8 +1896,9 @@ type ActRequest struct {
 	// audit.hold-release, backup.restore, backup.dismiss, settings.change, approval.decide.
 	Act string `json:"act"`
 	// The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT,
-	// APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a secret, use
-	// STORE/PATH@VERSIONS, where VERSIONS is latest, all, or numbers separated by commas.
+	// APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a minimum version, use
+	// NAME or NAME/VERSION. For a secret, use STORE/PATH@VERSIONS, where VERSIONS is latest, all, or numbers separated
+	// by commas.
 	Target string `json:"target,omitempty"`
 }
 
@@ -2455,6 +2456,10 @@ type DestroySecretRequest struct {
 	// Overrides the tenant's waiting period, but cannot be less than the minimum in the node's configuration. Only
 	// users may set it.
 	WaitDays *int `json:"wait_days,omitempty"`
+	// Proceeds even if there is evidence that data could be lost, and keeps later attempts or missing records from
+	// delaying the erasure. If the destruction is already scheduled, it gets its original date back. Only users may set
+	// it.
+	Force bool `json:"force,omitempty"`
 }
 
 // KMIPObject is the response of GET /api/v1/kmip/objects/{object}, and is used by other operations.
@@ -2516,6 +2521,8 @@ type KMIPObject struct {
 	// The values that undoing the locks has just removed, with byte strings in hexadecimal. Only the request that
 	// undoes them returns them.
 	Replaced []KMIPAttribute `json:"replaced,omitempty"`
+	// Only in the response to a destruction that was forced before cluster protocol version 9. Its date may slip.
+	Warning string `json:"warning,omitempty"`
 }
 
 // KMIPLock is used in KMIPObject.Locks.
@@ -2565,6 +2572,8 @@ type DestroyedKMIPObjects struct {
 	Destroyed int `json:"destroyed"`
 	// The number of objects that another request would have to destroy.
 	Remaining int `json:"remaining"`
+	// Present if a destruction was forced before cluster protocol version 9. Its date may slip.
+	Warning string `json:"warning,omitempty"`
 }
 
 // ImportKMIPObjectRequest is the request body of POST /api/v1/kmip/objects/{object}/import.
@@ -2594,6 +2603,9 @@ type DestroyKMIPObjectRequest struct {
 	Reason string `json:"reason"`
 	// Overrides the tenant's waiting period, but cannot be less than the minimum in the node's configuration.
 	WaitDays *int `json:"wait_days,omitempty"`
+	// Proceeds even if there is evidence that data could be lost, and keeps later attempts or missing records from
+	// delaying the erasure. If the destruction is already scheduled, it gets its original date back.
+	Force bool `json:"force,omitempty"`
 }
 
 // Issuer is the response of POST /api/v1/issuers and the response of PUT /api/v1/issuers/{issuer}/keys.
@@ -3868,8 +3880,7 @@ type VersionChangeRequest struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// CompromiseRequest is the request body of POST /api/v1/legacy-imports/{master}/destroy and the request body of
-// POST /api/v1/key-versions/{version}/compromise.
+// CompromiseRequest is the request body of POST /api/v1/key-versions/{version}/compromise.
 type CompromiseRequest struct {
 	Reason string `json:"reason"`
 }
@@ -3880,6 +3891,24 @@ type DestroyRequest struct {
 	// The number of days to wait before destruction. It overrides the tenant's waiting period, but cannot be less than
 	// the minimum in the node's configuration.
 	WaitDays *int `json:"wait_days,omitempty"`
+	// Proceeds even if there is evidence that data could be lost, and keeps later attempts or missing records from
+	// delaying the erasure. If the destruction is already scheduled, it gets its original date back.
+	Force bool `json:"force,omitempty"`
+}
+
+// DestroyLegacyRequest is the request body of POST /api/v1/legacy-imports/{master}/destroy.
+type DestroyLegacyRequest struct {
+	Reason string `json:"reason"`
+	// Proceeds even if there is evidence that data could be lost, and keeps later attempts or missing records from
+	// delaying the erasure. If the destruction is already scheduled, it gets its original date back.
+	Force bool `json:"force,omitempty"`
+}
+
+// ScheduledDestruction is the response of POST /api/v1/legacy-imports/{master}/destroy and the response of POST
+// /api/v1/secret-stores/{store}/destroy.
+type ScheduledDestruction struct {
+	// Present if a destruction was forced before cluster protocol version 9. Its date may slip.
+	Warning string `json:"warning,omitempty"`
 }
 
 // MinimumVersion is the request body of PUT /api/v1/contexts/{context}/minimum-version, and is used by other
@@ -3889,9 +3918,10 @@ type DestroyRequest struct {
 type MinimumVersion struct {
 	// The minimum version number. 0 allows all versions.
 	Version uint32 `json:"version"`
-	// Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies, or if
-	// applications may hold message keys of a blocked version.
+	// Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies.
 	Warning string `json:"warning,omitempty"`
+	// Only in requests. Proceeds even if a blocked version has valid message keys or serves lookups.
+	Force bool `json:"force,omitempty"`
 }
 
 // KeyRotation is the request body of PUT /api/v1/keys/{key}/rotation and the response of PUT

@@ -125,7 +125,11 @@ var contextOperations = []*operation{
 				return outcome{}, err
 			}
 
-			minimum, err := v.api.SetContextMinimum(v.ctx, name, uint32(version))
+			set := v.api.SetContextMinimum
+			if f.forced() {
+				set = v.api.ForceContextMinimum
+			}
+			minimum, err := set(v.ctx, name, uint32(version))
 			return doneWithWarning(minimum.Warning), err
 		},
 	},
@@ -150,7 +154,7 @@ func minimumField(*request, string) ([]field, error) {
 	return []field{{
 		Name: "version", Label: "Minimum key version", Kind: numberField, Required: true, Help: "Key versions below this number " +
 			"can no longer be used. 0 allows all versions.",
-	}}, nil
+	}, forceField("a blocked version has valid message keys or serves lookups")}, nil
 }
 
 const daysPerYear = 365

@@ -89,7 +89,11 @@ var keyOperations = []*operation{
 				return outcome{}, err
 			}
 
-			minimum, err := v.api.SetKeyMinimum(v.ctx, name, uint32(version))
+			set := v.api.SetKeyMinimum
+			if f.forced() {
+				set = v.api.ForceKeyMinimum
+			}
+			minimum, err := set(v.ctx, name, uint32(version))
 			return doneWithWarning(minimum.Warning), err
 		},
 	},
@@ -146,10 +150,10 @@ var versionOperations = []*operation{
 		name: "destroy-version", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy {}", planName: "key.destroy", returnURL: versionURL,
 		command: "cryptoserve key destroy {} --reason TEXT", notice: "The key version is scheduled for " +
 			"destruction. You can cancel until the waiting period ends.",
-		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		fields: destructionFields,
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			changed, err := v.api.DestroyVersion(v.ctx, id, wire.DestroyRequest{Reason: f.text("reason")})
-			return outcome{approval: changed.Approval}, err
+			changed, err := v.api.DestroyVersion(v.ctx, id, wire.DestroyRequest{Reason: f.text("reason"), Force: f.forced()})
+			return destructionOutcome(changed.Approval, changed.Result.Warnings...), err
 		},
 	},
 }

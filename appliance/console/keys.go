@@ -108,7 +108,7 @@ func versionPage(v *request) (*page, error) {
 	switch {
 	case ver.DestroyedAt != "":
 	case ver.DestroyAt != "":
-		p.Buttons = v.buttons(ver.KeyID, "keep-version")
+		p.Buttons = v.buttons(ver.KeyID, "keep-version", "destroy-version")
 		p.Alert = &alert{Level: "warn", Lines: []string{"This key version is scheduled for destruction on " + timeCell(ver.DestroyAt).Text + ". Data encrypted with it will then be unrecoverable."}}
 	case ver.State == "suspended":
 		p.Buttons = v.buttons(ver.KeyID, "resume-version", "deactivate-version", "compromise-version")

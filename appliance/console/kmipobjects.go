@@ -100,7 +100,7 @@ func kmipObjectPage(v *request) (*page, error) {
 	case o.Erased:
 		p.Lead = "This object was erased and cannot be recovered."
 	case o.DestroyedAt != "":
-		p.Buttons = v.buttons(o.ID, "recover-kmip-object")
+		p.Buttons = v.buttons(o.ID, "recover-kmip-object", "destroy-kmip-object")
 	case len(o.Locks) > 0:
 		p.Buttons = v.buttons(o.ID, "unlock-kmip-object", "destroy-kmip-object")
 	default:
@@ -181,10 +181,10 @@ var kmipObjectOperations = []*operation{
 		name: "destroy-kmip-object", permission: rbac.DestroyKMIPObject, label: "Destroy", title: "Destroy KMIP object {}",
 		planName: "kmip-object.destroy", returnURL: kmipObjectURL, command: "cryptoserve kmip object destroy {} --reason TEXT",
 		notice: "The object was destroyed. You can recover it until the waiting period ends.",
-		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		fields: destructionFields,
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			changed, err := v.api.DestroyKMIPObject(v.ctx, id, wire.DestroyKMIPObjectRequest{Reason: f.text("reason")})
-			return outcome{approval: changed.Approval}, err
+			changed, err := v.api.DestroyKMIPObject(v.ctx, id, wire.DestroyKMIPObjectRequest{Reason: f.text("reason"), Force: f.forced()})
+			return destructionOutcome(changed.Approval, changed.Result.Warning), err
 		},
 	},
 	{
@@ -192,12 +192,13 @@ var kmipObjectOperations = []*operation{
 		title: "Destroy all objects in {}", planName: "kmip-object.destroy-all", returnURL: kmipStoreURL,
 		command: "cryptoserve kmip object destroy-all {} --reason TEXT",
 		notice:  "The objects were destroyed. You can recover them until the waiting period ends.",
-		fields:  func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		fields:  destructionFields,
 		run: func(v *request, store string, f formValues) (outcome, error) {
+			req := wire.DestroyKMIPObjectRequest{Reason: f.text("reason"), Force: f.forced()}
 			for {
-				changed, err := v.api.DestroyKMIPObjects(v.ctx, store, wire.DestroyKMIPObjectRequest{Reason: f.text("reason")})
+				changed, err := v.api.DestroyKMIPObjects(v.ctx, store, req)
 				if err != nil || changed.Result.Remaining == 0 {
-					return outcome{approval: changed.Approval}, err
+					return destructionOutcome(changed.Approval, changed.Result.Warning), err
 				}
 			}
 		},

@@ -51,14 +51,14 @@ func addLegacyImports(v *request, p *page) error {
 			opened, contexts = opened+c.Opened, append(contexts, c.Context)
 		}
 		number := strconv.FormatUint(uint64(l.Master), 10)
-		offered := "destroy-legacy"
+		offered := []string{"destroy-legacy"}
 		if l.DestroyAt != "" {
-			offered = "keep-legacy"
+			offered = []string{"keep-legacy", "destroy-legacy"}
 		}
 		t.Rows = append(t.Rows, []cell{
 			text(number), timeCell(l.CreatedAt), listCell(contexts, "none"), countCell(opened),
 			erasureCell(l.DestroyAt, l.DestroyDelay),
-			{Buttons: v.buttons(number, offered)},
+			{Buttons: v.buttons(number, offered...)},
 		})
 	}
 	p.Sections = append(p.Sections, section{Title: "Imported deployments", Table: t})
@@ -86,14 +86,19 @@ var legacyKeyOperations = []*operation{
 	{
 		name: "destroy-legacy", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy the imported master key {}", planName: "legacy.destroy", returnURL: legacyKeysURL,
 		command: "cryptoserve legacy destroy {} --reason TEXT", notice: "The imported master key is scheduled for destruction.",
-		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		fields: destructionFields,
 		run: func(v *request, number string, f formValues) (outcome, error) {
 			n, err := strconv.ParseUint(number, 10, 32)
 			if err != nil {
 				return outcome{}, errNotFound
 			}
-			changed, err := v.api.DestroyLegacyImport(v.ctx, uint32(n), f.text("reason"))
-			return outcome{approval: changed.Approval}, err
+
+			destroy := v.api.DestroyLegacyImport
+			if f.forced() {
+				destroy = v.api.ForceLegacyDestruction
+			}
+			changed, err := destroy(v.ctx, uint32(n), f.text("reason"))
+			return destructionOutcome(changed.Approval, changed.Warning), err
 		},
 	},
 	{

@@ -125,16 +125,16 @@ var secretOperations = []*operation{
 		planName: "secret.destroy", targetName: secretTargetName, returnURL: secretTargetURL,
 		command: "cryptoserve secret destroy STORE/PATH --versions NUMBERS --reason TEXT",
 		notice:  "The destruction is scheduled. You can cancel until the waiting period ends.",
-		fields:  func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		fields:  destructionFields,
 		run: func(v *request, target string, f formValues) (outcome, error) {
 			t, err := resolveSecretTarget(v, target)
 			if err != nil {
 				return outcome{}, err
 			}
 			changed, err := v.api.DestroySecret(v.ctx, t.store, wire.DestroySecretRequest{
-				Path: t.Path, Versions: t.Versions, All: t.Versions == nil, Reason: f.text("reason"),
+				Path: t.Path, Versions: t.Versions, All: t.Versions == nil, Reason: f.text("reason"), Force: f.forced(),
 			})
-			done := outcome{approval: changed.Approval}
+			done := destructionOutcome(changed.Approval, changed.Warning)
 			if t.Versions == nil { // a secret without versions no longer has a page
 				done.returnURL = secretDirectoryURL(t.store, "")
 			}

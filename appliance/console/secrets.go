@@ -88,7 +88,7 @@ func secretVersionsTable(v *request, m *wire.SecretMetadata) *table {
 		case "deleted":
 			offered = []string{"undelete-secret-version", "destroy-secret"}
 		case pendingDestruction:
-			offered = []string{"cancel-secret-destruction"}
+			offered = []string{"cancel-secret-destruction", "destroy-secret"}
 		}
 		state := secretStateCell(ver.State)
 		if ver.Pruned {

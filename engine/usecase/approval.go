@@ -2,6 +2,8 @@ package usecase
 
 import (
 	"context"
+	"strconv"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
@@ -20,6 +22,21 @@ type Approvable struct {
 	Tenant   string
 	Resource string
 	Reason   string
+
+	forced bool
+}
+
+// markedResource returns the Resource of the approval request. It quotes a name that would pass for a forced request.
+func (a Approvable) markedResource() string {
+	resource := a.Resource
+	if strings.HasSuffix(resource, entity.ForcedMark) {
+		resource = strconv.Quote(resource)
+	}
+
+	if a.forced {
+		return resource + entity.ForcedMark
+	}
+	return resource
 }
 
 // ChangeWithApproval is like ChangeAs, but if the tenant's settings require approval for the operation, it creates and
@@ -45,9 +62,7 @@ func (b *Base) ChangeWithApproval(
 			return nil, fault.New(fault.Forbidden, "engine.approval", "this operation requires approval and can be requested only by a user")
 		}
 
-		if c.Force {
-			about.Resource += entity.ForcedMark
-		}
+		about.forced = c.Force
 		if waiting, err = b.NewApproval(user, about, cmd, needed); err != nil {
 			return nil, err
 		}
@@ -73,7 +88,7 @@ func (b *Base) NewApproval(
 	}
 	now := b.Clock().Latest()
 	return &entity.Approval{
-		ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Action, Resource: about.Resource,
+		ID: "approval_" + RandomID(), Tenant: about.Tenant, Act: about.Action, Resource: about.markedResource(),
 		Command: encoded, Requester: user.ID, Revision: user.Revision, Reason: about.Reason,
 		Required: uint8(needed), //nolint:gosec // at most MaxApprovers
 		State:    entity.ApprovalPending, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(approvalLifetime).UnixMilli(),

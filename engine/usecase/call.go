@@ -22,6 +22,8 @@ type Call struct {
 	Background bool
 	// Force makes the loss guard let the request through. Only the handlers of users' requests set it.
 	Force bool
+	// Warning is set if the response must say that forcing had only part of its effect.
+	Warning string
 	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next audit record for
 	// the same action and address includes the number of such calls.
 	AuditCoalesced bool

@@ -70,7 +70,12 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 		if err != nil {
 			return wire.ActPlan{}, err
 		}
-		return c.PlanAct(ctx, wire.ActRequest{Act: act, Target: id})
+
+		plan, err := c.PlanAct(ctx, wire.ActRequest{Act: act, Target: id})
+		if isMissing(err) && strings.HasSuffix(act, ".minimum-version") { // release 1.6 takes only the name
+			return c.PlanAct(ctx, wire.ActRequest{Act: act, Target: args[0]})
+		}
+		return plan, err
 	})
 	if err != nil {
 		return err

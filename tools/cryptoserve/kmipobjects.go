@@ -139,9 +139,11 @@ func kmipObjectView(o wire.KMIPObject) table {
 func bindKMIPDestruction(cmd *cobra.Command) func() wire.DestroyKMIPObjectRequest {
 	reason := cmd.Flags().String("reason", "", "`text` stating the reason (required)")
 	days := cmd.Flags().Int("wait-days", 0, "waiting period in `days` (default: from the tenant's settings)")
+	var force bool
+	addForceFlag(cmd, &force, forceDestructionUsage)
 	markRequired(cmd, "reason")
 	return func() wire.DestroyKMIPObjectRequest {
-		req := wire.DestroyKMIPObjectRequest{Reason: *reason}
+		req := wire.DestroyKMIPObjectRequest{Reason: *reason, Force: force}
 		if cmd.Flags().Changed("wait-days") {
 			req.WaitDays = days
 		}
@@ -155,12 +157,20 @@ func (a *app) kmipObjectDestroyCommand() *cobra.Command {
 		Long: `Destroy an object in any state. It is unavailable immediately and is erased after a
 waiting period. Until then, you can restore it with 'cryptoserve kmip object recover'.
 
+The request fails if the object was used in the last 30 days and no client has revoked it.
+Erasure waits until nothing has tried to use it for 30 days. --force overrides both. Repeat
+the command with --force to give a delayed erasure its original date back.
+
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve kmip object destroy " + exampleKMIPObject + " --reason retired",
 	}
 	request := bindKMIPDestruction(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DestroyKMIPObject, args[0], request()), kmipObjectView)
+		return callWithApproval(cmd.Context(), a, func(c *client.Client, ctx context.Context) (client.Changed[wire.KMIPObject], error) {
+			changed, err := c.DestroyKMIPObject(ctx, args[0], request())
+			a.warnIfSet(changed.Result.Warning)
+			return changed, err
+		}, kmipObjectView)
 	}
 	return a.requireConfirmation("kmip-object.destroy", true, targetFromArg, cmd)
 }
@@ -173,6 +183,9 @@ unavailable immediately and are erased after a waiting period. Until then, you c
 each with 'cryptoserve kmip object recover'. Under dual control, one approval covers at
 most 10,000 objects.
 
+The request fails if an object was used in the last 30 days and no client has revoked it.
+--force overrides that, and also forces the erasure of objects that are already destroyed.
+
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve kmip object destroy-all old-array --reason decommissioned",
 	}
@@ -181,6 +194,7 @@ The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		destroy := func(c *client.Client, ctx context.Context) (client.Changed[wire.DestroyedKMIPObjects], error) {
 			for total := 0; ; {
 				changed, err := c.DestroyKMIPObjects(ctx, args[0], request())
+				a.warnIfSet(changed.Result.Warning)
 				if total += changed.Result.Destroyed; err != nil || changed.Result.Remaining == 0 {
 					changed.Result.Destroyed = total
 					return changed, err

@@ -456,6 +456,7 @@ func legacyNumber(cmd *cobra.Command, text string) (uint32, error) {
 }
 
 func (a *app) legacyDestroyCommand() *cobra.Command {
+	var force bool
 	var reason string
 	cmd := &cobra.Command{
 		Use: "destroy MASTER-NUMBER --reason TEXT", Short: "Schedule the destruction of an imported master key",
@@ -464,19 +465,26 @@ keys stop working immediately. Until the period ends, you can restore them with
 'cryptoserve legacy cancel-destroy'. After that, data encrypted under them is
 unrecoverable.
 
-The keys must have been unused for at least the length of the waiting period; otherwise
-the request is rejected. The tenant's settings may also require approval.`,
+The keys must have been unused for 30 days, or for the length of the waiting period if that
+is longer. Erasure waits until nothing has tried to use them for 30 days. --force overrides
+both. The tenant's settings may also require approval.`,
 		Example: "  cryptoserve legacy destroy 1 --reason 'all data rewrapped'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			number, err := legacyNumber(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DestroyLegacyImport, number, reason),
+
+			destroy := (*client.Client).DestroyLegacyImport
+			if force {
+				destroy = (*client.Client).ForceLegacyDestruction
+			}
+			return callWithApproval(cmd.Context(), a, withArgs(destroy, number, reason),
 				printDone("scheduled for destruction; 'cryptoserve legacy list' shows the date"))
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason (required)")
+	addForceFlag(cmd, &force, forceDestructionUsage)
 	markRequired(cmd, "reason")
 	return a.requireConfirmation("legacy.destroy", true, targetFromArg, cmd)
 }

@@ -137,12 +137,19 @@ func callWithApproval[T any](
 	}
 	if waiting := answer.Approval; waiting != nil {
 		_, _ = fmt.Fprintf(a.stderr, "approval required from %d other user(s); nothing has changed yet\n", waiting.Required)
-		if waiting.Warning != "" {
-			a.warn([]string{waiting.Warning})
-		}
+		a.warnIfSet(waiting.Warning)
 		return a.print(waiting, approvalView(*waiting, userNames{waiting.Requester: "you"}))
 	}
+
+	a.warnIfSet(answer.Warning)
 	return a.print(answer.Result, view(answer.Result))
+}
+
+// warnIfSet prints a server warning, unless it is empty.
+func (a *app) warnIfSet(warning string) {
+	if warning != "" {
+		a.warn([]string{warning})
+	}
 }
 
 // callAndWrite sends a request and writes its binary result. It opens the output first.

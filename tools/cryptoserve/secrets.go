@@ -336,6 +336,10 @@ func (a *app) secretDestroyCommand() *cobra.Command {
 They are unreadable immediately. Until the waiting period ends, you can restore them with
 'cryptoserve secret cancel-destroy'.
 
+Delete a version first if it was read in the last 30 days. Erasure waits until nothing has
+tried to read it for 30 days. --force overrides both. Repeat the command with --force to
+give a delayed erasure its original date back.
+
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve secret destroy secret/shop/db --versions 1 --reason 'password leaked'",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -352,6 +356,7 @@ The command asks for confirmation on a terminal and requires --yes otherwise.`,
 	cmd.Flags().BoolVar(&s.all, "all", false, "destroy every version and the metadata")
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "`text` stating the reason (required)")
 	cmd.Flags().IntVar(&days, "wait-days", 0, "waiting period in `days` (default: from the tenant's settings)")
+	addForceFlag(cmd, &req.Force, forceDestructionUsage)
 	markRequired(cmd, "reason")
 	return a.requireConfirmation("secret.destroy", true, s.target, cmd)
 }

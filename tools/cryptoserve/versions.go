@@ -44,7 +44,7 @@ applications with a grant for compromised versions can use it to decrypt or veri
 		a.keyDestroyCommand(),
 		a.changeVersionCommand("cancel-destroy", "", "Cancel a key version's scheduled destruction",
 			`Cancel the scheduled destruction of a key version and make it usable again.`, (*client.Client).CancelDestruction),
-		a.minVersionCommand("key", (*client.Client).SetKeyMinimum),
+		a.minVersionCommand("key", (*client.Client).SetKeyMinimum, (*client.Client).ForceKeyMinimum),
 		{
 			Use: "rotation NAME DAYS", Short: "Set a key's automatic rotation period",
 			Long: `Rotate a named key automatically when it is DAYS days old; 0 disables automatic rotation.
@@ -282,6 +282,11 @@ unrecoverable. The version stops working immediately, so any application that st
 it starts to fail. Until the waiting period ends, you can restore the version with
 'cryptoserve key cancel-destroy'.
 
+The request fails while the version has valid message keys, or if it was used in the last 30
+days and is not yet out of service, such as below the minimum version. Erasure waits until
+nothing has tried to use the version for 30 days. --force overrides both. Repeat the command
+with --force to give a delayed erasure its original date back.
+
 A version protects all data that was written while it was active, including the copies in
 database backups, so do not destroy it to erase one person's data.
 
@@ -300,28 +305,48 @@ The command asks for confirmation on a terminal and requires --yes otherwise.`,
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "`text` stating the reason (required)")
 	cmd.Flags().IntVar(&days, "wait-days", 0, "waiting period in `days` (default: from the tenant's settings)")
+	addForceFlag(cmd, &req.Force, forceDestructionUsage)
 	markRequired(cmd, "reason")
 	return explainVersion(a.requireConfirmation("key.destroy", true, targetFromArg, cmd))
 }
 
+// forceDestructionUsage completes the usage text of a destruction's --force flag.
+const forceDestructionUsage = "it is still in use, and let nothing delay the erasure"
+
+// minimumSetter is a client method that sets a minimum version.
+type minimumSetter func(c *client.Client, ctx context.Context, name string, version uint32) (wire.MinimumVersion, error)
+
+// minimumTarget returns the target of a minimum version's plan.
+func minimumTarget(_ *client.Client, _ context.Context, args []string) (string, error) {
+	return args[0] + "/" + args[1], nil
+}
+
 // minVersionCommand returns the command that sets the minimum usable version of a context or named key.
-func (a *app) minVersionCommand(
-	of string, set func(c *client.Client, ctx context.Context, name string, version uint32) (wire.MinimumVersion, error),
-) *cobra.Command {
-	return a.requireConfirmation(of+".minimum-version", false, targetFromArg, &cobra.Command{
+func (a *app) minVersionCommand(of string, set, setForced minimumSetter) *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
 		Use: "minimum-version NAME VERSION", Short: "Set a " + of + "'s minimum usable version",
 		Long: `Block decryption and verification with versions below VERSION until the minimum is lowered
 again. Set VERSION to 0 to allow all versions. Rewrap their data first, because stored
-data may need a version that shows no recent use.`,
+data may need a version that shows no recent use.
+
+The request fails while a version that it blocks has valid message keys or serves lookups.`,
 		Example: "  cryptoserve " + of + " minimum-version invoices 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			version, err := strconv.ParseUint(args[1], 10, 32)
 			if err != nil {
 				return commandUsageError(cmd, "VERSION must be a version number, or 0")
 			}
-			return callAndPrint(cmd.Context(), a, withArgs(set, args[0], uint32(version)), func(m wire.MinimumVersion) table {
+
+			send := set
+			if force {
+				send = setForced
+			}
+			return callAndPrint(cmd.Context(), a, withArgs(send, args[0], uint32(version)), func(m wire.MinimumVersion) table {
 				return table{{"minimum version", m.Version}}.addIfSet("warning", m.Warning)
 			})
 		},
-	})
+	}
+	addForceFlag(cmd, &force, "a blocked version has valid message keys or serves lookups")
+	return a.requireConfirmation(of+".minimum-version", false, minimumTarget, cmd)
 }

@@ -73,6 +73,7 @@ type Tenant interface {
 	NamedKey(name string) *keys.NamedKey
 	NamedKeyVersions(name string) []*keys.Version
 	Version(keyID string) *keys.Version
+	keys.VersionIndex
 	Usage(keyID string) *keys.Usage
 	ProtectedCounts() map[string]uint64
 	Versions() []*keys.Version
@@ -99,6 +100,7 @@ type Tenant interface {
 	SecretVersionsIn(store string) iter.Seq[*entity.SecretVersion]
 	KMIPObject(id string) *entity.Secret
 	KMIPObjectCount(store string) int
+	command.SecretVersionIndex
 	SecretVersions(store, path string) []*entity.SecretVersion
 	IssuerNamed(name string) *entity.WorkloadIssuer
 	Binding(id string) *entity.WorkloadBinding

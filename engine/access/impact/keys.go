@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
@@ -20,12 +21,10 @@ var keyOperations = []Operation{
 			f.messageKeyEffects(c.Name), f.lastUseEffects(f.Tenant.ContextVersions(c.Name)), f.keyCallerEffects("context:"+c.Name))
 	})},
 	{Action: rbac.DeleteContext, plan: onContext(deleteContextEffects)},
-	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onContext(func(f *Facts, c *entity.Context, _ string) []Effect {
-		versions := f.Tenant.ContextVersions(c.Name)
-		replaced := slices.DeleteFunc(slices.Clone(versions), func(v *keys.Version) bool { return v.ID == c.ActiveKey })
-		return slices.Concat(f.minimumVersionEffects(versions), f.lateWriteEffects(replaced...),
-			f.keyCallerEffects("context:"+c.Name), f.namesakeEffects(c.Name, nil))
-	})},
+	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onMinimum(onContext(func(f *Facts, c *entity.Context, _ string) []Effect {
+		return slices.Concat(f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name)), f.keyCallerEffects("context:"+c.Name),
+			f.namesakeEffects(c.Name, nil))
+	}), newestOfContext)},
 	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(rotateKeyEffects)},
 	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		return slices.Concat([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
@@ -33,10 +32,10 @@ var keyOperations = []Operation{
 			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))},
 			f.lastUseEffects(f.Tenant.NamedKeyVersions(k.Name)), f.keyCallerEffects("key:"+k.Name))
 	})},
-	{Action: rbac.SetMinimumVersion, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
+	{Action: rbac.SetMinimumVersion, plan: onMinimum(onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		return slices.Concat(f.minimumVersionEffects(f.Tenant.NamedKeyVersions(k.Name)), f.keyCallerEffects("key:"+k.Name),
 			f.namesakeEffects(k.Context, k))
-	})},
+	}), newestOfKey)},
 	{Action: rbac.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return slices.Concat([]Effect{effect("The version cannot be used until it is resumed. No data is lost.")},
 			f.versionMessageKeyEffects(v), f.olderSignerEffects(v))
@@ -57,13 +56,7 @@ var keyOperations = []Operation{
 				countAndList(exempt, "application", "applications")),
 		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v), f.olderSignerEffects(v))
 	})},
-	{Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
-		if v.Adopted() { // no data is lost, because the key pair can be adopted again
-			return append([]Effect{f.blockedUntilDestroyed()}, hsmOnlyEffects(v)...)
-		}
-		return slices.Concat([]Effect{f.blockedUntilDestroyed(), dataLossEffect(f.usage(f.Tenant, v.ID).Protected), lostCopiesEffect},
-			f.lateWriteEffects(v), hsmOnlyEffects(v))
-	})},
+	{Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: onVersion(destroyVersionEffects)},
 	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: planDestroyLegacy},
 	{Action: rbac.AdoptKey, plan: planAdoption},
 	{Action: rbac.DeletePolicy, plan: planDeletePolicy},
@@ -229,15 +222,10 @@ func (f *Facts) versionMessageKeyEffects(v *keys.Version) []Effect {
 	if v.KeyName != "" {
 		return nil
 	}
-	return append(f.messageKeyEffects(v.Context), f.lateWriteEffects(v)...)
-}
 
-// lateWriteEffects warns of the versions under which applications may still write with message keys.
-func (f *Facts) lateWriteEffects(versions ...*keys.Version) (list []Effect) {
-	for _, v := range versions {
-		if warning := entity.MessageKeyWarning(f.Tenant, v, f.Now); warning != "" {
-			list = append(list, volatileEffect("", "%s", warning))
-		}
+	list := f.messageKeyEffects(v.Context)
+	if warning := entity.MessageKeyWarning(f.Tenant, v, f.Now); warning != "" {
+		list = append(list, volatileEffect("", "%s", warning))
 	}
 	return list
 }
@@ -274,6 +262,18 @@ func (f *Facts) blockedUntilDestroyed() Effect {
 		f.waitingPeriod())
 }
 
+func destroyVersionEffects(f *Facts, v *keys.Version) []Effect {
+	list := repeatEffects("The version", v.DestroyAt, v.Destruction)
+	if list == nil {
+		list = []Effect{f.blockedUntilDestroyed()}
+	}
+
+	if !v.Adopted() { // an adopted key pair can be adopted again
+		list = append(list, dataLossEffect(f.usage(f.Tenant, v.ID).Protected), lostCopiesEffect)
+	}
+	return slices.Concat(list, hsmOnlyEffects(v), f.riskEffects(command.ScheduleDestruction{Tenant: v.Tenant, Key: v.ID}))
+}
+
 func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 	n, err := strconv.ParseUint(target, 10, 32)
 	if err != nil || f.Tenant.LegacyMaster(uint32(n)) == nil {
@@ -287,14 +287,21 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 			use = use.Add(f.usage(f.Tenant, keys.LegacyUse(k.Master, k.Context)))
 		}
 	}
-	return newPlan("master key "+target,
+	p := newPlan("master key "+target,
 		effect("The keys imported with this master key stop decrypting immediately. They are destroyed after %s; "+
 			"you can cancel until then.",
 			f.waitingPeriod()),
 		effect("After destruction, data that has not been rewrapped is unrecoverable in %s. That includes the copies "+
 			"in database backups.", countAndList(contexts, "context", "contexts")),
 		volatileEffect("used "+f.recency(use.LastProcess), "The imported keys have decrypted %s since the import.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
-	), nil
+	)
+
+	m := f.Tenant.LegacyMaster(uint32(n))
+	if m.Scheduled() {
+		p.Effects = append(repeatEffects("The master key", m.DestroyAt, m.Destruction), p.Effects[1:]...)
+	}
+	p.Effects = append(p.Effects, f.riskEffects(command.DestroyLegacy{Tenant: m.Tenant, Master: m.Number})...)
+	return p, nil
 }
 
 // deleteTransitKeyEffects describes the destruction of all versions of the transit key that has the context's name.

@@ -1,6 +1,7 @@
 package impact
 
 import (
+	"math"
 	"slices"
 	"strconv"
 
@@ -37,11 +38,13 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 	if !f.isKMIPStore(store) {
 		return nil, notFound("KMIP store")
 	}
-	live, active, spared := 0, 0, 0
+	live, active, spared, scheduled := 0, 0, 0, 0
 	createdThrough := command.ImpactOf(f.request).CreatedThrough
 	for record := range f.Tenant.SecretsIn(store, entity.Span{}) {
 		switch {
+		case record.KMIP.Erased:
 		case record.KMIP.Destroyed():
+			scheduled++
 		case f.request != nil && (record.CreatedAt > createdThrough || live == command.MaxDestroyedObjects):
 			spared++
 		default:
@@ -59,6 +62,13 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 		p.Effects = append(p.Effects, volatileEffect("", "This keeps %s: a request covers at most %s objects, and none "+
 			"that is newer than the request.", plural(spared, "object", "objects"), groupDigits(command.MaxDestroyedObjects)))
 	}
+	if scheduled > 0 {
+		p.Effects = append(p.Effects, volatileEffect("", "Forcing the request also erases %s at the end of the original "+
+			"waiting period, whatever has delayed that.", plural(scheduled, "destroyed object", "destroyed objects")))
+	}
+
+	all := command.DestroyKMIPObjects{Tenant: f.Tenant.Record().ID, Store: store, CreatedThrough: math.MaxInt64}
+	p.Effects = append(p.Effects, f.riskEffects(all)...)
 	return p, nil
 }
 
@@ -79,6 +89,11 @@ func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
 	if state == entity.ObjectActive {
 		p.Effects = append(p.Effects, effect("No client has revoked the object, so it may still be in use. "+kmipCacheWarning))
 	}
+
+	if v := f.Tenant.SecretVersion(record.Store, record.Path, 1); v != nil && v.DestroyAt != 0 {
+		p.Effects = append(repeatEffects("The object", v.DestroyAt, v.Destruction), p.Effects[1:]...)
+	}
+	p.Effects = append(p.Effects, f.riskEffects(command.DestroyKMIPObject{Secret: record.SecretRef})...)
 	return p, nil
 }
 

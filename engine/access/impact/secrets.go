@@ -8,20 +8,21 @@ import (
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
 
 var secretOperations = []Operation{
 	{Action: rbac.DeleteSecret, plan: onSecret(func(_ *Facts, versions string) Effect {
 		return effect("Every node immediately stops returning %s. You can undelete a version at any time.", versions)
-	})},
+	}, nil)},
 	{
 		Action: rbac.DestroySecret, approvalRule: entity.ActionDestroyKey,
 		plan: onSecret(func(f *Facts, versions string) Effect {
 			return effect("Every node immediately stops returning %s. The values are erased after %s; you can cancel "+
 				"until then. Data that was encrypted with an erased value is unrecoverable.", versions,
 				f.waitingPeriod())
-		}),
+		}, secretGuardEffects),
 	},
 	{Action: rbac.DeleteSecretStore, plan: planDeleteSecretStore},
 }
@@ -33,8 +34,10 @@ var errSecretTarget = fault.BadField("target", "must be STORE/PATH@VERSIONS, whe
 	"numbers separated by commas")
 
 // onSecret returns a function that computes the plan of an operation on versions of a secret. The callback receives
-// text that lists the versions.
-func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, string) (*Plan, error) {
+// text that lists the versions. The "more" function, if not nil, adds effects at the end.
+func onSecret(
+	describe func(f *Facts, versions string) Effect, more func(f *Facts, s *entity.Secret, numbers []uint32) []Effect,
+) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, target string) (*Plan, error) {
 		at := strings.LastIndexByte(target, '@')
 		if at < 0 {
@@ -69,8 +72,23 @@ func onSecret(describe func(f *Facts, versions string) Effect) func(*Facts, stri
 		p.Effects = append(p.Effects, f.callerEffects(Use{Object: "secret:" + name, Actions: []rbac.Action{rbac.ReadSecret}}, func(c Caller) string {
 			return "read this secret (" + firstNames(slices.Sorted(slices.Values(c.KeyIDs))) + ")"
 		})...)
+		if more != nil && len(numbers) > 0 {
+			p.Effects = append(p.Effects, more(f, secret, numbers)...)
+		}
 		return p, nil
 	}
+}
+
+// secretGuardEffects names the first versions that are already scheduled for destruction, and shows the loss guard's verdict.
+func secretGuardEffects(f *Facts, s *entity.Secret, numbers []uint32) (list []Effect) {
+	for _, number := range numbers {
+		if len(list) == maxListedNames {
+			break
+		}
+		v := f.Tenant.SecretVersion(s.Store, s.Path, number)
+		list = append(list, repeatEffects(fmt.Sprint("Version ", number), v.DestroyAt, v.Destruction)...)
+	}
+	return append(list, f.riskEffects(command.ScheduleSecretDestruction{Secret: s.SecretRef, Versions: numbers})...)
 }
 
 // selectVersions returns the numbers of the stored versions that the VERSIONS part of a target selects.

@@ -11,6 +11,12 @@ import (
 // NoWait removes the minimum waiting period for key destruction.
 func NoWait(c *engine.Config) { c.DestroyMinimum = -1 }
 
+// Forced makes a call override the loss guard.
+func Forced(c *usecase.Call) *usecase.Call {
+	c.Force = true
+	return c
+}
+
 // ActiveKey returns the ID of a context's active key version in the fixture's tenant.
 func (w *Fixture) ActiveKey(context string) string {
 	return w.Store.View().Tenant(w.Tenant).Context(context).ActiveKey
@@ -28,7 +34,7 @@ func (w *Fixture) Propose(c command.Command) {
 	}
 }
 
-// VersionOperations returns the key version lifecycle operations by name.
+// VersionOperations returns the key version lifecycle operations by name. The destruction ignores the loss guard.
 func (w *Fixture) VersionOperations(c func() *usecase.Call) map[string]func(id string) error {
 	ctx := w.T.Context()
 	days := 0
@@ -39,7 +45,11 @@ func (w *Fixture) VersionOperations(c func() *usecase.Call) map[string]func(id s
 		"deactivate": func(id string) error { return only(w.Engine.KeyVersions.DeactivateVersion(ctx, c(), id, "why")) },
 		"compromise": func(id string) error { return only(w.Engine.KeyVersions.CompromiseVersion(ctx, c(), id, "why")) },
 		"destroy": func(id string) error {
-			_, err := w.Engine.KeyVersions.DestroyVersion(ctx, c(), id, "why", &days)
+			call := c()
+			if v := w.Version(id); v != nil && v.DestroyAt == 0 { // a forced repeat would succeed
+				call = Forced(call)
+			}
+			_, err := w.Engine.KeyVersions.DestroyVersion(ctx, call, id, "why", &days)
 			return err
 		},
 		"cancel": func(id string) error { return only(w.Engine.KeyVersions.CancelDestruction(ctx, c(), id, "why")) },

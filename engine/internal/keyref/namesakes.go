@@ -36,15 +36,12 @@ func (k TransitKey) Namesakes(tenant usecase.TenantView) (found []TransitKey) {
 	return found
 }
 
-// MinimumWarning warns a request that sets the key's minimum version of namesakes, and of the message keys of the newest
-// version that it blocks.
-func (k TransitKey) MinimumWarning(tenant usecase.TenantView, minimum uint32, now time.Time) string {
+// MinimumWarning warns a request that sets the key's minimum version of namesakes.
+func (k TransitKey) MinimumWarning(tenant usecase.TenantView, minimum uint32) string {
 	if minimum <= 1 {
 		return ""
 	}
-
-	warnings := append(k.MessageKeyWarnings(tenant, minimum, now), k.NamesakeWarning(tenant))
-	return strings.TrimSpace(strings.Join(warnings, " "))
+	return k.NamesakeWarning(tenant)
 }
 
 // MessageKeyWarnings warns if applications may still write under the newest version below a number.

@@ -1,6 +1,7 @@
 package entity
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -40,26 +41,37 @@ func (c *Context) MessageKeysExpire(replaced int64) int64 {
 type ContextKeys interface {
 	Context(name string) *Context
 	Version(keyID string) *keys.Version
+	keys.VersionIndex
 }
 
-// MessageKeyWarning returns a warning if applications may still write under a version, and otherwise "".
-func MessageKeyWarning(tenant ContextKeys, v *keys.Version, now time.Time) string {
+// MessageKeysValid reports whether applications may still write under a version, and until when. For a version that has
+// not been replaced, that time assumes that it is replaced now.
+func MessageKeysValid(tenant ContextKeys, v *keys.Version, now time.Time) (until time.Time, valid bool) {
 	c := tenant.Context(v.Context)
 	if c == nil || v.KeyName != "" {
-		return ""
+		return time.Time{}, false
 	}
 
 	replaced := now.UnixMilli()
-	if active := tenant.Version(c.ActiveKey); v.DeactivatedAt != 0 {
+	if v.DeactivatedAt != 0 {
 		replaced = v.DeactivatedAt
-	} else if active != nil && active.ID != v.ID { // v was suspended or compromised
-		replaced = active.CreatedAt
+	} else if v.ID != c.ActiveKey { // v was suspended or compromised
+		if next := cmp.Or(v.Successor(tenant), tenant.Version(c.ActiveKey)); next != nil {
+			replaced = next.CreatedAt
+		}
 	}
 
-	expiry := time.UnixMilli(c.MessageKeysExpire(replaced))
-	if !expiry.After(now) {
+	until = time.UnixMilli(c.MessageKeysExpire(replaced))
+	return until, until.After(now)
+}
+
+// MessageKeyWarning returns a warning if applications may still write under a version, and otherwise "". It is for the
+// steps that message keys never delay: a rotation, a suspension and a compromise.
+func MessageKeyWarning(tenant ContextKeys, v *keys.Version, now time.Time) string {
+	until, valid := MessageKeysValid(tenant, v, now)
+	if !valid {
 		return ""
 	}
 	return fmt.Sprintf("Applications may hold message keys of version %d until %s, and keep writing data that only this "+
-		"version decrypts. Rewrap after that time, while the version is usable.", v.Number, expiry.UTC().Format(time.RFC3339))
+		"version decrypts. Rewrap after that time, while the version is usable.", v.Number, until.UTC().Format(time.RFC3339))
 }

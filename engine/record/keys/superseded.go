@@ -18,6 +18,13 @@ func (v *Version) Superseded(index VersionIndex) bool {
 	if v.State != Deactivated {
 		return false
 	}
+
+	next := v.Successor(index)
+	return next != nil && next.CreatedAt == v.DeactivatedAt
+}
+
+// Successor returns the version of v's key with the next higher number, or nil.
+func (v *Version) Successor(index VersionIndex) *Version {
 	next := index.VersionNumbered(v.Context, v.KeyName, v.Number+1)
 	if next == nil { // a recovery may have left a gap
 		_ = sort.Search(math.MaxInt32, func(n int) bool {
@@ -30,5 +37,5 @@ func (v *Version) Superseded(index VersionIndex) bool {
 			return false
 		})
 	}
-	return next != nil && next.CreatedAt == v.DeactivatedAt
+	return next
 }

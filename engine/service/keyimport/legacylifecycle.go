@@ -87,8 +87,8 @@ func (s *Service) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 // DestroyLegacy schedules an imported master key and all its key versions for destruction after the tenant's waiting
 // period. The keys cannot be used during that period.
 //
-// A reason is required. DestroyLegacy fails if the time since any of the keys was last used is shorter than the waiting
-// period. If the operation needs approval, DestroyLegacy returns the approval request.
+// A reason is required. Unless the call is forced, DestroyLegacy fails if any of the keys was used within 30 days or
+// the length of the waiting period. If the operation needs approval, DestroyLegacy returns the approval request.
 func (s *Service) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*entity.Approval, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = LegacyLabel(number)
@@ -103,15 +103,23 @@ func (s *Service) DestroyLegacy(ctx context.Context, c *usecase.Call, number uin
 			return nil, err
 		}
 		tenant := s.store.View().Tenant(c.Subject.Tenant)
-		if tenant.LegacyMaster(number) == nil {
+		m := tenant.LegacyMaster(number)
+		if m == nil {
 			return nil, fault.New(fault.NotFound, "engine.legacy", "imported master key not found")
 		}
+		if m.Scheduled() {
+			if err := s.base.CheckRepeatedDestruction(c, "the imported master key is already scheduled for destruction"); err != nil {
+				return nil, err
+			}
+		}
+
 		wait, err := s.keyVersions.DestroyWait(tenant.Record().EffectiveSettings(), nil)
 		if err != nil {
 			return nil, err
 		}
 		return command.DestroyLegacy{
 			Tenant: c.Subject.Tenant, Master: number, At: s.keyVersions.WaitStart(wait), Wait: wait, Reason: reason,
+			Force: s.base.ForceDestruction(c),
 		}, nil
 	})
 }

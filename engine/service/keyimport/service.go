@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/service/namedkeys"
@@ -41,6 +42,7 @@ type HSM interface {
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
+	Audit       *auditquery.Service
 	Erasures    *erasure.Service
 	FIPS        *fipsgate.Gate
 	Keyring     Keyring
@@ -56,6 +58,7 @@ type Service struct {
 	log         *slog.Logger
 	now         func() time.Time
 	admission   *usecase.Admission
+	audit       *auditquery.Service
 	erasures    *erasure.Service
 	hsm         HSM
 	fips        *fipsgate.Gate
@@ -70,9 +73,11 @@ type Service struct {
 
 // New returns a Service.
 func New(base *usecase.Base, d Deps) *Service {
-	return &Service{
+	s := &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, admission: usecase.NewAdmission(base),
 		hsm: d.HSM, fips: d.FIPS, keyring: d.Keyring, keyVersions: d.KeyVersions, namedKeys: d.NamedKeys,
-		droppedLegacy: map[uint32]bool{}, erasures: d.Erasures,
+		droppedLegacy: map[uint32]bool{}, audit: d.Audit, erasures: d.Erasures,
 	}
+	usecase.GuardLoss(base, s.destructionRisks)
+	return s
 }

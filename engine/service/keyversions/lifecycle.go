@@ -211,7 +211,7 @@ const warnAdoptedKept = "this is an adopted key: the appliance will stop using i
 
 // DestroyVersion schedules a deactivated or compromised version for destruction. During the waiting period it cannot be
 // used, and CancelDestruction can restore it. A reason is required. If waitDays is not nil it overrides the default
-// waiting period, subject to the node's and the tenant's minimums.
+// waiting period, subject to the node's and the tenant's minimums. A forced call may repeat a scheduled destruction.
 func (s *Service) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, reason string, waitDays *int) (Destruction, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = keyID
@@ -232,12 +232,12 @@ func (s *Service) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, re
 			return nil, errNoVersion
 		}
 		r.Context, r.KeyID, r.Algorithm = v.Context, v.ID, string(v.Algorithm)
-		if err := checkDestroyable(v); err != nil {
+		if err := s.checkDestroyable(c, v); err != nil {
 			return nil, err
 		}
 		out.Version = s.versionInfo(tenant, v)
 		return command.ScheduleDestruction{
-			Tenant: v.Tenant, Key: v.ID, At: s.WaitStart(wait), Wait: wait, Reason: reason,
+			Tenant: v.Tenant, Key: v.ID, At: s.WaitStart(wait), Wait: wait, Reason: reason, Force: s.base.ForceDestruction(c),
 		}, nil
 	})
 	if err != nil {
@@ -248,8 +248,8 @@ func (s *Service) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, re
 	} else if !out.Version.Shreddable {
 		out.Warnings = []string{warnNotShreddable}
 	}
-	if warning := s.messageKeyWarning(out.Version.Record); warning != "" {
-		out.Warnings = append(out.Warnings, warning)
+	if c.Warning != "" {
+		out.Warnings = append(out.Warnings, c.Warning)
 	}
 
 	if out.Approval == nil {
@@ -260,10 +260,10 @@ func (s *Service) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, re
 
 // checkDestroyable runs the state machine's checks early, so that approval is not requested for a destruction that
 // would fail.
-func checkDestroyable(v *keys.Version) error {
+func (s *Service) checkDestroyable(c *usecase.Call, v *keys.Version) error {
 	switch {
 	case v.DestroyAt != 0:
-		return fault.New(fault.Conflict, "engine.lifecycle", "the key version is already scheduled for destruction")
+		return s.base.CheckRepeatedDestruction(c, "the key version is already scheduled for destruction")
 	case !v.State.MayBecome(keys.Destroyed):
 		return fault.New(fault.KeyState, "engine.lifecycle",
 			"the key version is "+v.State.String()+" and cannot be destroyed; first rotate the key, deactivate the "+

@@ -305,7 +305,7 @@ func TestWaitingPeriod(t *testing.T) {
 			id := w.ActiveKey("user-pii")
 			w.Rotate("user-pii")
 			before := time.Now().UnixMilli()
-			out, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "r", c.asked)
+			out, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.Forced(w.Owner()), id, "r", c.asked)
 			if c.want < 0 {
 				if !errors.Is(err, fault.Malformed) || w.Version(id).DestroyAt != 0 {
 					t.Errorf("got %v, want Malformed and no scheduled destruction", err)
@@ -382,15 +382,15 @@ func TestDestroyAsksForApproval(t *testing.T) {
 		t.Errorf("of what cannot be destroyed: %v", err)
 	}
 	w.Rotate("user-pii")
-	out, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "leaked", &two)
+	out, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.Forced(w.Owner()), id, "leaked", &two)
 	if err != nil || out.Approval == nil {
 		t.Fatalf("got %+v, %v, want an approval request", out, err)
 	}
 	a := out.Approval
-	if a.Act != entity.ActionDestroyKey || a.Resource != id || a.Reason != "leaked" || a.Required != 1 || a.State != entity.ApprovalPending {
+	if a.Act != entity.ActionDestroyKey || a.Resource != id+entity.ForcedMark || a.Reason != "leaked" || a.Required != 1 || a.State != entity.ApprovalPending {
 		t.Errorf("asked for %+v", a)
 	}
-	if w.Version(id).DestroyAt != 0 || w.Audit.Last.Load().Cause != "approval-asked" {
+	if w.Version(id).DestroyAt != 0 || w.Audit.Last.Load().Cause != "approval-asked, forced" {
 		t.Errorf("the version is %+v, recorded %+v", w.Version(id), w.Audit.Last.Load())
 	}
 	at := time.Now().Add(48 * time.Hour).UnixMilli()
@@ -412,7 +412,7 @@ func TestScheduledVersionIsNotUsed(t *testing.T) {
 	frame := w.MustEncrypt("user-pii", "secret", "").Ciphertext
 	id := w.ActiveKey("user-pii")
 	w.Rotate("user-pii")
-	if _, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "r", nil); err != nil {
+	if _, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.Forced(w.Owner()), id, "r", nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.Decrypt("user-pii", frame, ""); !errors.Is(err, fault.DecryptFailed) || w.Audit.Last.Load().Cause != "key-state" {
@@ -511,7 +511,7 @@ func TestKeyBelowTheMinimumLeavesTheCaches(t *testing.T) {
 	old := w.ActiveKey("user-pii")
 	w.Rotate("user-pii")
 	for _, minimum := range []uint32{2, 0} {
-		if _, err := w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), "user-pii", minimum); err != nil {
+		if _, err := w.Engine.KeyVersions.SetContextMinimum(t.Context(), testbed.Forced(w.Owner()), "user-pii", minimum); err != nil {
 			t.Fatal(err)
 		}
 		w.Engine.Periodic.MaintainCaches()

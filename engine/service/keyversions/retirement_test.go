@@ -2,6 +2,7 @@ package keyversions_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -83,7 +84,7 @@ func TestEveryUseOfAnOldVersionCounts(t *testing.T) {
 		}
 	}
 
-	_, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.CallOf(owner), old, "retired", new(7))
+	_, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.Forced(testbed.CallOf(owner)), old, "retired", new(7))
 	w.Check(err)
 
 	var attempts uint64
@@ -154,7 +155,7 @@ func TestHeaderCannotBlameAnotherContext(t *testing.T) {
 	}
 }
 
-func TestRetirementWarnsOfMessageKeys(t *testing.T) {
+func TestInvariant27RetirementWaitsForMessageKeys(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t)
 	w.FreezeClock()
@@ -171,25 +172,27 @@ func TestRetirementWarnsOfMessageKeys(t *testing.T) {
 		t.Fatalf("the message keys expire in %v, want the rest of their lifetime and a lease", left)
 	}
 
+	w.Rotate("orders") // so that the version is not the newest that the minimum blocks
 	for _, want := range []bool{true, false} {
 		texts := map[string]string{}
-		for act, target := range map[string]string{"key.destroy": rotated.Previous, "context.minimum-version": "orders"} {
+		for act, target := range map[string]string{"key.destroy": rotated.Previous, "context.minimum-version": "orders/2"} {
 			plan, err := w.Engine.Confirmation.PlanAction(ctx, w.Owner(), act, target)
 			w.Check(err)
 			texts["preview of "+act] = testbed.Effects(plan)
 		}
 
-		texts["minimum"], err = versions.SetContextMinimum(ctx, w.Owner(), "orders", 2)
-		w.Check(err)
-		scheduled, err := versions.DestroyVersion(ctx, w.Owner(), rotated.Previous, "retired", new(7))
-		w.Check(err)
-		texts["destruction"] = strings.Join(scheduled.Warnings, " ")
-		w.Check(w.VersionOperations(w.Owner)["cancel"](rotated.Previous))
+		_, err = versions.SetContextMinimum(ctx, w.Owner(), "orders", 3)
+		texts["minimum"] = fmt.Sprint(err)
+		_, err = versions.DestroyVersion(ctx, w.Owner(), rotated.Previous, "retired", new(7))
+		texts["destruction"] = fmt.Sprint(err)
 
 		for name, text := range texts {
 			if strings.Contains(text, "message keys of version 1") != want {
-				t.Errorf("%s: got %q, want a warning: %v", name, text, want)
+				t.Errorf("%s: got %q, want evidence of message keys: %v", name, text, want)
 			}
+		}
+		if scheduled := w.Version(rotated.Previous).DestroyAt != 0; scheduled == want {
+			t.Errorf("scheduled: %v, while message keys are valid: %v", scheduled, want)
 		}
 		w.Advance(left)
 	}

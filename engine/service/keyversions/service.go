@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/service/namedkeys"
 	"cryptoserve/engine/usecase"
@@ -19,6 +20,7 @@ type Keyring interface {
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
+	Audit     *auditquery.Service
 	Erasures  *erasure.Service
 	Keyring   Keyring
 	NamedKeys *namedkeys.Service
@@ -31,6 +33,7 @@ type Service struct {
 	base           *usecase.Base
 	store          usecase.Store
 	now            func() time.Time
+	audit          *auditquery.Service
 	erasures       *erasure.Service
 	keyring        Keyring
 	namedKeys      *namedkeys.Service
@@ -39,8 +42,10 @@ type Service struct {
 
 // New returns a Service.
 func New(base *usecase.Base, d Deps) *Service {
-	return &Service{
+	s := &Service{
 		base: base, store: base.Store, now: base.Now, keyring: d.Keyring, namedKeys: d.NamedKeys,
-		minDestroyWait: d.MinDestroyWait, erasures: d.Erasures,
+		minDestroyWait: d.MinDestroyWait, audit: d.Audit, erasures: d.Erasures,
 	}
+	s.guardVersions()
+	return s
 }

@@ -160,7 +160,7 @@ func TestUsageOfManyVersions(t *testing.T) {
 	if first == w.ActiveKey("user-pii") {
 		first = w.Store.View().Tenant(w.Tenant).ContextVersions("user-pii")[1].ID
 	}
-	if _, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), first, "r", &now); err != nil {
+	if _, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.Forced(w.Owner()), first, "r", &now); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.Engine.Periodic.RunTasks(t.Context()); err != nil {

@@ -99,7 +99,7 @@ func (s *Service) versions(
 }
 
 // SetContextMinimum sets the lowest version of a context key that may still decrypt. 0 removes the minimum.
-// It returns a warning if a namesake still decrypts, or if message keys still encrypt.
+// It returns a warning if a namesake still decrypts.
 func (s *Service) SetContextMinimum(
 	ctx context.Context, c *usecase.Call, name string, minimum uint32,
 ) (warning string, err error) {
@@ -117,7 +117,7 @@ func (s *Service) SetContextMinimum(
 			return nil, contexts.ErrNoContext
 		}
 
-		warning = key.MinimumWarning(tenant, minimum, s.base.Now())
+		warning = key.MinimumWarning(tenant, minimum)
 		return command.SetMinimumVersion{Tenant: c.Subject.Tenant, Context: name, Minimum: minimum}, nil
 	})
 	return warning, err
@@ -143,7 +143,7 @@ func (s *Service) SetKeyMinimum(
 			return nil, contexts.ErrNoContext
 		}
 
-		warning = key.MinimumWarning(tenant, minimum, s.base.Now())
+		warning = key.MinimumWarning(tenant, minimum)
 		return command.SetMinimumVersion{Tenant: o.Tenant, Context: o.Context, KeyName: o.Name, Minimum: minimum}, nil
 	})
 	return warning, err

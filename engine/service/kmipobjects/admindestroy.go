@@ -1,8 +1,10 @@
 package kmipobjects
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
@@ -20,7 +22,7 @@ type Destruction struct {
 }
 
 var (
-	errAlreadyDestroyed = fault.New(fault.Conflict, op, "the object is already destroyed")
+	errAlreadyErased    = fault.New(fault.Conflict, op, "the object is already destroyed and erased")
 	errNothingToDestroy = fault.New(fault.Conflict, op, "the store has no objects left to destroy")
 )
 
@@ -47,7 +49,7 @@ func (s *Service) destroyForUser(
 }
 
 // DestroyKMIPObject destroys an object on behalf of a user, or returns a request for approval. Unlike a client, a user
-// may destroy an active object, because a retired client can no longer revoke it.
+// may destroy an active object, because a retired client can no longer revoke it. If it is still in use, the call must be forced.
 func (s *Service) DestroyKMIPObject(ctx context.Context, c *usecase.Call, id string, d Destruction) (Details, *entity.Approval, error) {
 	name := id
 	if record := s.base.Store.View().Tenant(c.Tenant()).KMIPObject(id); record != nil {
@@ -58,10 +60,15 @@ func (s *Service) DestroyKMIPObject(ctx context.Context, c *usecase.Call, id str
 		if err != nil {
 			return nil, err
 		}
-		if o.Destroyed() {
-			return nil, errAlreadyDestroyed
+		if o.Erased {
+			return nil, errAlreadyErased
 		}
-		return command.DestroyKMIPObject{Secret: o.ref(c), Reason: d.Reason, At: at, Wait: wait}, nil
+		if o.Destroyed() {
+			if err := s.base.CheckRepeatedDestruction(c, "the object is already destroyed"); err != nil {
+				return nil, err
+			}
+		}
+		return command.DestroyKMIPObject{Secret: o.ref(c), Reason: d.Reason, At: at, Wait: wait, Force: s.base.ForceDestruction(c)}, nil
 	})
 	if err != nil || approval != nil {
 		return Details{}, approval, err
@@ -81,17 +88,29 @@ func (s *Service) DestroyKMIPObjects(ctx context.Context, c *usecase.Call, store
 		if !isKMIPStore(tenant, store) {
 			return nil, errUnknownStore
 		}
-		live, newest := 0, int64(0)
+
+		cmd := command.DestroyKMIPObjects{
+			Tenant: c.Tenant(), Store: store, CreatedThrough: math.MaxInt64, Reason: d.Reason, At: at, Wait: wait,
+			Force: s.base.ForceDestruction(c),
+		}
+		covered, newest := 0, int64(0)
 		for record := range tenant.SecretsIn(store, entity.Span{}) {
-			if !record.KMIP.Destroyed() {
-				live, newest = live+1, max(newest, record.CreatedAt)
+			if cmd.Covers(tenant, record) {
+				covered++
+				newest = max(newest, record.CreatedAt)
 			}
 		}
-		if live == 0 {
+
+		if covered == 0 && c.Force {
+			return nil, cmp.Or[error](s.base.CheckRepeatedDestruction(c, "the store has no live objects"), errNothingToDestroy)
+		}
+		if covered == 0 {
 			return nil, errNothingToDestroy
 		}
-		p = Progress{Destroyed: min(live, command.MaxDestroyedObjects), Remaining: max(0, live-command.MaxDestroyedObjects)}
-		return command.DestroyKMIPObjects{Tenant: c.Tenant(), Store: store, CreatedThrough: newest, Reason: d.Reason, At: at, Wait: wait}, nil
+
+		p = Progress{Destroyed: min(covered, command.MaxDestroyedObjects), Remaining: max(0, covered-command.MaxDestroyedObjects)}
+		cmd.CreatedThrough = newest
+		return cmd, nil
 	})
 	if err != nil || approval != nil {
 		return Progress{}, approval, err

@@ -32,7 +32,12 @@ type Service struct {
 }
 
 // New returns the use cases for KMIP objects.
-func New(base *usecase.Base, c Config) *Service { return &Service{base: base, config: c} }
+func New(base *usecase.Base, c Config) *Service {
+	s := &Service{base: base, config: c}
+	usecase.GuardLoss(base, s.objectRisks)
+	usecase.GuardLoss(base, s.storeRisks)
+	return s
+}
 
 // Object describes a KMIP object. Times are in Unix milliseconds.
 type Object struct {

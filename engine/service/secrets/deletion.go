@@ -70,6 +70,9 @@ var errNeedsApproval = fault.New(fault.Forbidden, op, "this tenant requires appr
 func (s *Service) DestroySecret(ctx context.Context, c *usecase.Call, ref Ref, d Destruction) (*entity.Approval, error) {
 	if isApplication(c) {
 		return nil, s.change(ctx, c, rbac.DestroySecret, ref, func(tenant usecase.TenantView) (command.Command, error) {
+			if c.Force {
+				return nil, fault.BadField("force", "is only for users; nothing delays an application's destruction")
+			}
 			if NeedsApproval(tenant) {
 				return nil, errNeedsApproval
 			}
@@ -113,6 +116,7 @@ func (s *Service) destruction(c *usecase.Call, tenant usecase.TenantView, ref Re
 	return command.ScheduleSecretDestruction{
 		Secret: ref.in(c), Versions: d.Versions, Newest: record.Versions, SecretCreatedAt: record.CreatedAt, Reason: d.Reason,
 		At: s.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli(), Wait: wait,
+		Force: s.base.ForceDestruction(c),
 	}, nil
 }
 

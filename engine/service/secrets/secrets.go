@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
+	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/erasure"
 	"cryptoserve/engine/usecase"
 )
@@ -30,6 +31,7 @@ type Config struct {
 	// DestroyWait returns the waiting period before a destruction, in milliseconds, given the number of days that the
 	// caller asked for, if any.
 	DestroyWait func(s *entity.Settings, days *int) (int64, error)
+	Audit       *auditquery.Service
 	Erasures    *erasure.Service
 }
 
@@ -40,7 +42,11 @@ type Service struct {
 }
 
 // New returns the use cases for stored secrets.
-func New(base *usecase.Base, c Config) *Service { return &Service{base: base, config: c} }
+func New(base *usecase.Base, c Config) *Service {
+	s := &Service{base: base, config: c}
+	usecase.GuardLoss(base, s.destructionRisks)
+	return s
+}
 
 // Ref names a secret in the caller's tenant.
 type Ref struct{ Store, Path string }

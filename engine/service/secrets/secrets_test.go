@@ -236,7 +236,9 @@ func TestDestructionUnderDualControl(t *testing.T) {
 	f.AddUser(entity.User{ID: "ben", Name: "ben", Roles: []entity.Role{entity.Owner}})
 	f.settings(entity.Settings{Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}}})
 	f.fails(f.destroy(f.app, secrets.Destruction{All: true}), fault.Forbidden)
-	request, err := f.Engine.Secrets.DestroySecret(t.Context(), owner(), db, secrets.Destruction{All: true, Reason: "retired"})
+	forced := owner()
+	forced.Force = true
+	request, err := f.Engine.Secrets.DestroySecret(t.Context(), forced, db, secrets.Destruction{All: true, Reason: "retired"})
 	f.Check(err)
 	f.reads(0, "one")
 	approvedAt := enginetest.Start + time.Hour.Milliseconds()

@@ -170,7 +170,9 @@ func (s *Service) RotateKey(ctx context.Context, c *usecase.Call, name string) (
 	}
 
 	info.Warnings = append(info.Warnings, info.RotationCapWarnings()...)
-	s.warnOfMessageKeys(&info, info.Latest())
+
+	tenant := s.store.View().Tenant(info.Context.Tenant)
+	info.Warnings = append(info.Warnings, info.MessageKeyWarnings(tenant, info.Latest(), s.base.Now())...)
 	return info, nil
 }
 
@@ -198,15 +200,7 @@ func (s *Service) TrimKey(ctx context.Context, c *usecase.Call, name string, old
 		return s.transitDestruction(w, oldest, &versions)
 	})
 	s.evictKeys(versions)
-	if err == nil {
-		s.warnOfMessageKeys(&info, oldest)
-	}
 	return info, err
-}
-
-func (s *Service) warnOfMessageKeys(info *KeyInfo, below uint32) {
-	tenant := s.store.View().Tenant(info.Context.Tenant)
-	info.Warnings = append(info.Warnings, info.MessageKeyWarnings(tenant, below, s.base.Now())...)
 }
 
 // transitDestruction returns the command that schedules the destruction of the versions below a number, or of the whole

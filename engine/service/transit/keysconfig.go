@@ -62,7 +62,7 @@ func (s *Service) ConfigureKey(ctx context.Context, c *usecase.Call, name string
 	}
 
 	tenant := s.store.View().Tenant(c.Tenant())
-	if warning := info.MinimumWarning(tenant, *in.MinDecryptionVersion, s.base.Now()); warning != "" {
+	if warning := info.MinimumWarning(tenant, *in.MinDecryptionVersion); warning != "" {
 		info.Warnings = append(info.Warnings, warning)
 	}
 	return info, nil

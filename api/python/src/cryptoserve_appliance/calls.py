@@ -502,8 +502,8 @@ def cancel_legacy_destruction(master: str) -> Request[dict[str, object]]:
 
 def destroy_legacy_import(
     master: str,
-    body: wire.CompromiseRequest,
-) -> Request[Union[dict[str, object], wire.Approval]]:
+    body: wire.DestroyLegacyRequest,
+) -> Request[Union[wire.ScheduledDestruction, wire.Approval]]:
     """Schedules the destruction of an imported master key with all of its key versions."""
     return Request("POST", f"/api/v1/legacy-imports/{one(master)}/destroy", body)
 
@@ -579,7 +579,10 @@ def undelete_secret_versions(store: str, body: wire.SecretVersionsRequest) -> Re
     return Request("POST", f"/api/v1/secret-stores/{one(store)}/undelete", body)
 
 
-def destroy_secret(store: str, body: wire.DestroySecretRequest) -> Request[Union[dict[str, object], wire.Approval]]:
+def destroy_secret(
+    store: str,
+    body: wire.DestroySecretRequest,
+) -> Request[Union[wire.ScheduledDestruction, wire.Approval]]:
     """Schedules the destruction of a secret or some of its versions."""
     return Request("POST", f"/api/v1/secret-stores/{one(store)}/destroy", body)
 

@@ -1475,6 +1475,7 @@ class DestroySecretRequest(TypedDict):
     all: NotRequired[bool]
     reason: NotRequired[str]
     wait_days: NotRequired[int]
+    force: NotRequired[bool]
 
 
 class KMIPObject(TypedDict):
@@ -1507,6 +1508,7 @@ class KMIPObject(TypedDict):
     attributes: NotRequired[list[KMIPAttribute]]
     name_conflicts: NotRequired[list[KMIPNameConflict]]
     replaced: NotRequired[list[KMIPAttribute]]
+    warning: NotRequired[str]
 
 
 class KMIPNameConflict(TypedDict):
@@ -1536,6 +1538,7 @@ class KMIPObjectsResponse(TypedDict):
 class DestroyedKMIPObjects(TypedDict):
     destroyed: int
     remaining: int
+    warning: NotRequired[str]
 
 
 class ImportKMIPObjectRequest(TypedDict):
@@ -1552,6 +1555,7 @@ class ImportKMIPObjectRequest(TypedDict):
 class DestroyKMIPObjectRequest(TypedDict):
     reason: str
     wait_days: NotRequired[int]
+    force: NotRequired[bool]
 
 
 class Issuer(TypedDict):
@@ -2466,11 +2470,22 @@ class CompromiseRequest(TypedDict):
 class DestroyRequest(TypedDict):
     reason: str
     wait_days: NotRequired[int]
+    force: NotRequired[bool]
+
+
+class DestroyLegacyRequest(TypedDict):
+    reason: str
+    force: NotRequired[bool]
+
+
+class ScheduledDestruction(TypedDict):
+    warning: NotRequired[str]
 
 
 class MinimumVersion(TypedDict):
     version: int
     warning: NotRequired[str]
+    force: NotRequired[bool]
 
 
 class KeyRotation(TypedDict):

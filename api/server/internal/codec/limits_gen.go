@@ -245,6 +245,9 @@ var maxLengths = map[reflect.Type]map[string]int{
 	reflect.TypeFor[wire.DestroyKMIPObjectRequest](): {
 		"reason": 512,
 	},
+	reflect.TypeFor[wire.DestroyLegacyRequest](): {
+		"reason": 512,
+	},
 	reflect.TypeFor[wire.DestroyRequest](): {
 		"reason": 512,
 	},

@@ -1,0 +1,63 @@
+package impact
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/keys"
+)
+
+// repeatEffects describes a request to destroy something that is already scheduled for destruction. The name starts a
+// sentence.
+func repeatEffects(name string, destroyAt int64, d keys.Destruction) []Effect {
+	if destroyAt == 0 {
+		return nil
+	}
+
+	due := time.UnixMilli(d.Forced(destroyAt).Due).UTC().Format(time.RFC3339)
+	return []Effect{effect("%s is already scheduled for destruction. Forcing the request erases it from %s, the end of its "+
+		"original waiting period, whatever has delayed that.", name, due)}
+}
+
+// onMinimum returns a function that computes the plan of a minimum version, whose target is NAME or NAME/VERSION. The
+// "named" function gives the plan for a name, and "newest" the command that would set the highest possible minimum.
+func onMinimum(
+	named func(*Facts, string) (*Plan, error), newest func(f *Facts, name string) command.SetMinimumVersion,
+) func(*Facts, string) (*Plan, error) {
+	return func(f *Facts, target string) (*Plan, error) {
+		name, number, numbered := strings.Cut(target, "/")
+		p, err := named(f, name)
+		if err != nil {
+			return nil, err
+		}
+
+		cmd := newest(f, name)
+		if !numbered {
+			for _, e := range f.riskEffects(cmd) {
+				p.Effects = append(p.Effects, volatileEffect("", "With a minimum of %d: %s", cmd.Minimum, e.Text))
+			}
+			return p, nil
+		}
+
+		minimum, err := strconv.ParseUint(number, 10, 32)
+		if err != nil {
+			return nil, fault.BadField("target", "must be NAME or NAME/VERSION, where VERSION is a number")
+		}
+		cmd.Minimum = uint32(minimum)
+		p.Effects = append(p.Effects, f.riskEffects(cmd)...)
+		return p, nil
+	}
+}
+
+func newestOfContext(f *Facts, name string) command.SetMinimumVersion {
+	c := f.Tenant.Context(name)
+	return command.SetMinimumVersion{Tenant: c.Tenant, Context: c.Name, Minimum: c.Versions}
+}
+
+func newestOfKey(f *Facts, name string) command.SetMinimumVersion {
+	k := f.Tenant.NamedKey(name)
+	return command.SetMinimumVersion{Tenant: k.Tenant, Context: k.Context, KeyName: k.Name, Minimum: k.Versions}
+}
