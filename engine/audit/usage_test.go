@@ -205,7 +205,7 @@ func TestUsageReportsAMissingSegment(t *testing.T) {
 	x := newIndexedLog(t, 150, nil)
 	check(t, os.Remove(x.segments.snapshot()[1].path))
 
-	if got, err := x.Usage(t.Context(), UsageQuery{Limit: 1, Uses: &UseQuery{}}); err != nil || !got.Gaps {
+	if got, err := x.Usage(t.Context(), UsageQuery{Limit: 1, Uses: &UseQuery{}}); err != nil || !got.Gaps || got.GapsUntil.IsZero() {
 		t.Errorf("got %+v, %v, want a gap", got, err)
 	}
 }

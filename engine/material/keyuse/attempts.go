@@ -16,7 +16,8 @@ import (
 // Attribute refines an error from authorizing a call. If the caller is authorized but the key is disabled or deleted, the
 // error names the active version. Attribute replaces that with the version of the same key that choice names, if any.
 func (s *Service) Attribute(c *usecase.Call, err error, choice VersionChoice) error {
-	if err == nil || !choice.selects() && choice.Hint == nil {
+	namesVersion := choice.selects() || choice.Hint != nil
+	if err == nil || !namesVersion {
 		return err
 	}
 

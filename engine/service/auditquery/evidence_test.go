@@ -62,7 +62,8 @@ func TestAttemptsOnNamedKeysCount(t *testing.T) {
 				return testbed.ErrorOf(ops.Sign(ctx, c, &keyops.SignRequest{Key: v.KeyName, VersionID: v.ID}))
 			},
 			"verify": func(c *usecase.Call, v *keys.Version) error {
-				return testbed.ErrorOf(ops.Verify(ctx, c, &keyops.VerifyRequest{SignRequest: keyops.SignRequest{Key: v.KeyName}, KeyID: v.ID}))
+				in := keyops.SignRequest{Key: v.KeyName}
+				return testbed.ErrorOf(ops.Verify(ctx, c, &keyops.VerifyRequest{SignRequest: in, KeyID: v.ID}))
 			},
 			"transit verify": func(c *usecase.Call, v *keys.Version) error {
 				return testbed.ErrorOf(w.Engine.Transit.Verify(ctx, c, &transit.SignRequest{Key: v.KeyName}, []byte("vault:v1:AAAA")))
@@ -73,7 +74,8 @@ func TestAttemptsOnNamedKeysCount(t *testing.T) {
 				return testbed.ErrorOf(ops.MAC(ctx, c, &keyops.MACRequest{Key: v.KeyName, Version: 1}))
 			},
 			"verify MAC": func(c *usecase.Call, v *keys.Version) error {
-				return testbed.ErrorOf(ops.VerifyMAC(ctx, c, &keyops.MACVerifyRequest{MACRequest: keyops.MACRequest{Key: v.KeyName, Version: 1}}))
+				in := keyops.MACRequest{Key: v.KeyName, Version: 1}
+				return testbed.ErrorOf(ops.VerifyMAC(ctx, c, &keyops.MACVerifyRequest{MACRequest: in}))
 			},
 		},
 		algs.MLKEM768: {"decapsulate": func(c *usecase.Call, v *keys.Version) error {

@@ -89,8 +89,9 @@ func (c *collector) addSecretRow(v *namedVersion, row *UsageRow) {
 // or a removed secret. The caller's current grants decide whether it was authorized.
 func (c *collector) isEarlierAttempt(v *namedVersion, row *UsageRow) bool {
 	lastOfRemoved := v.record.Removed && v.number == v.record.RemovedThrough && row.LastRejection >= v.record.UpdatedAt
+	wasUnattributed := lastOfRemoved || v.record.KMIP != nil
 	app := c.tenant.Application(row.Subject)
-	if row.KeyID != "" || app == nil || !lastOfRemoved && v.record.KMIP == nil {
+	if row.KeyID != "" || app == nil || !wasUnattributed {
 		return false
 	}
 
