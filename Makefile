@@ -188,7 +188,7 @@ test-lifecycle: deps ## Run random key, backup and node operations against a mod
 		-args -scenario '$(SCENARIO)' -seed $(SEED) -minutes $(EXPLORE)
 
 test-aging: deps ## Take three nodes through twenty years, with the fixed seed or SEED
-	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle,aging -run TestInvariant22 ./appliance/test/lifecycletest \
+	$(INMEMORY) $(TEST) -count=1 -timeout 0 -v -tags lifecycle,aging -run 'TestInvariant2[27]' ./appliance/test/lifecycletest \
 		-args -seed $(SEED) -daemon '$(abspath $(SEAM_DAEMON))'
 
 # In mount and PID namespaces of its own, even a killed test leaves no node, mount or loop device behind.

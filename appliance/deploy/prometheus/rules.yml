@@ -120,7 +120,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "An application tried to use a key version that awaits destruction"
-          description: "Its data becomes unrecoverable unless the destruction is canceled. The tenant's dashboard names the version and the caller."
+          description: "Each attempt postpones the erasure, unless it was forced or a client deleted the key. The tenant's dashboard names the version and the caller."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservekeyneededbeforedestruction
       - alert: CryptoServeTokenDown
         expr: cryptoserve_finding{code="hsm-unavailable"} == 1
