@@ -137,9 +137,8 @@ func shredNamedSecrets(txn *memdb.Txn, c command.ShredSecrets) command.Outcome {
 	}
 
 	out := noSecretDestruction
-	for _, id := range c.Versions {
-		ref, number := entity.ParseSecretVersionID(c.Tenant, id)
-		v := secretVersionOf(txn, ref, number)
+	for _, named := range c.Versions {
+		v := secretVersionOf(txn, entity.SecretRef{Tenant: c.Tenant, Store: named.Store, Path: named.Path}, named.Number)
 		if v != nil && v.DestroyAt != 0 && v.DestroyAt <= c.At {
 			eraseSecretVersion(txn, v)
 			out = accepted

@@ -29,7 +29,6 @@ func TestInvariant27ForgottenMonthlyJob(t *testing.T) {
 	standby := a.join("--standby")
 	a.start(standby)
 	a.awaitStandby(standby)
-	a.issueCredential()
 
 	needed, unused, forced := a.retire("payroll", false), a.retire("archive", false), a.retire("exposed", true)
 	a.checkErasureDate(forced, 7*day, func() { a.runJob(forced) })

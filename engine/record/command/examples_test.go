@@ -470,8 +470,10 @@ var extendedExamples = map[string]Command{
 	"RevokeAccess-earliest": RevokeAccess{At: 1760000000046, Earliest: 1760000000045, Token: entity.RevokedToken{
 		Token: [32]byte(fill(32, 60)), Tenant: tenantID, Application: applicationID, ExpiresAt: 1760003600046,
 	}},
-	"SetVersionState-resume":     SetVersionState{Tenant: tenantID, Key: "key_web_1", State: keys.Deactivated, At: 1760000000181, Reason: "fixed", Resume: true},
-	"ShredSecrets-named":         ShredSecrets{Tenant: tenantID, At: 1760000000098, Versions: []string{"secret/db#1"}},
+	"SetVersionState-resume": SetVersionState{Tenant: tenantID, Key: "key_web_1", State: keys.Deactivated, At: 1760000000181, Reason: "fixed", Resume: true},
+	"ShredSecrets-named": ShredSecrets{
+		Tenant: tenantID, At: 1760000000098, Versions: []ShreddedSecret{{Store: "secret", Path: "db", Number: 1}},
+	},
 	"ScheduleDestruction-delete": ScheduleDestruction{Tenant: tenantID, Key: "key_web_1", At: 1760000000182, Wait: 1, Cancel: true, Reason: "unused", Delete: true},
 	"ScheduleDestruction-forced": ScheduleDestruction{
 		Tenant: tenantID, Key: "key_web_1", At: 1760000000182, Wait: 1, Cancel: true, Reason: "exposed", Delete: true, Force: true,

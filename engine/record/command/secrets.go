@@ -126,6 +126,13 @@ const MaxShreddedSecrets = 1000
 type ShredSecrets struct {
 	Tenant string `cbor:"1,keyasint"`
 	At     int64  `cbor:"2,keyasint"`
-	// Versions, if not empty, limits the command to the versions with these IDs; see entity.SecretVersion.ID.
-	Versions []string `cbor:"3,keyasint,omitempty" since:"9"`
+	// Versions, if not empty, limits the command to these versions.
+	Versions []ShreddedSecret `cbor:"3,keyasint,omitempty" since:"9"`
+}
+
+// ShreddedSecret names a secret version in ShredSecrets.
+type ShreddedSecret struct {
+	Store  string `cbor:"1,keyasint"`
+	Path   string `cbor:"2,keyasint"`
+	Number uint32 `cbor:"3,keyasint"`
 }

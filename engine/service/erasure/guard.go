@@ -7,7 +7,6 @@ import (
 
 	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/record/command"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -110,9 +109,8 @@ func shreddedSecrets(tenant usecase.TenantView, cmd command.ShredSecrets) (recor
 		}
 	}
 
-	for _, id := range cmd.Versions {
-		ref, number := entity.ParseSecretVersionID(cmd.Tenant, id)
-		records = append(records, existing(tenant.SecretVersion(ref.Store, ref.Path, number))...)
+	for _, named := range cmd.Versions {
+		records = append(records, existing(tenant.SecretVersion(named.Store, named.Path, named.Number))...)
 	}
 	return records
 }

@@ -3,6 +3,7 @@ package periodic_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -309,16 +310,31 @@ func TestClientDeletionKeepsItsDate(t *testing.T) {
 func TestUnreadBackupTargetStopsUnforcedErasures(t *testing.T) {
 	t.Parallel()
 	targets, path := testbed.NewTargets(t)
-	w := &erasures{Fixture: testbed.NewBackupFixture(t, targets, path, testbed.SearchOwnLog).Fixture}
+	site := testbed.NewBackupFixture(t, targets, path, testbed.SearchOwnLog)
+	w := &erasures{Fixture: site.Fixture}
 	w.FreezeClock()
+	site.Create("local")
 
-	unused := w.retire("payment-data", false)
-	if date := w.shownDate(unused); !date.Open || !strings.Contains(date.Delays.String(), "backup targets") {
-		t.Errorf("the date is %+v, want one that is open until the backup targets are read", date)
+	unused, forced := w.retire("payment-data", false), w.retire("legacy", true)
+	leaving := w.NewTenant("leaving")
+	w.Propose(command.ScheduleTenantDeletion{Tenant: leaving, At: w.Now().UnixMilli(), Wait: week.Milliseconds()})
+	tenantExists := func() bool { return w.Store.View().Tenant(leaving).Record() != nil }
+
+	w.Check(os.Rename(path, path+"-unmounted"))
+	w.Advance(week)
+	site.RunBackupTasks(time.Hour)
+	w.wantErased(0, forced, true)
+	w.wantErased(0, unused, false)
+	w.wantWaiting(2, "cannot read")
+	if !tenantExists() {
+		t.Error("the tenant was deleted, want it kept")
 	}
 
-	forced := w.retire("legacy", true)
-	if date := w.shownDate(forced); date.Open {
-		t.Errorf("the forced date is %+v, want a certain one", date)
+	w.Check(os.Rename(path+"-unmounted", path))
+	w.Advance(testbed.Day)
+	site.RunBackupTasks(time.Hour)
+	w.wantErased(0, unused, true)
+	if tenantExists() {
+		t.Error("the tenant exists, want it deleted")
 	}
 }

@@ -16,7 +16,7 @@ func Shred(ctx context.Context, base *usecase.Base, versions []*entity.SecretVer
 	for _, v := range versions {
 		cmd.At = max(cmd.At, v.DestroyAt)
 		if !inOrder {
-			cmd.Versions = append(cmd.Versions, v.ID())
+			cmd.Versions = append(cmd.Versions, command.ShreddedSecret{Store: v.Store, Path: v.Path, Number: v.Number})
 		}
 	}
 
