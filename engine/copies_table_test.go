@@ -10,11 +10,11 @@ var settingsTypes = map[string]settingsType{
 	// Contexts.
 	"entity.Context": {
 		other: "Tenant Name Derivation ActiveKey Versions CreatedAt MinimumVersion MinimumFloor Revision Transit " +
-			"FormerName EarlierKeysExpire Reserved Stamps",
+			"FormerName EarlierKeysExpire LookupKey Reserved Stamps",
 		omits: map[string]string{
-			"contexts.Service.applyContextSpec":                                                                              "Status",                        // it has its own operation
-			"entity.Context.InheritSettings entity.Context.SetAlgorithmPolicy":                                               "Algorithm Format RotationDays", // the new key has its own
-			"state.planner.restrictContext state.mergeContext state.copyRotationPeriod entity.Context.NarrowAlgorithmPolicy": "Layers",                        // policies read it
+			"contexts.Service.applyContextSpec":                                                                              "Status",                                    // it has its own operation
+			"entity.Context.InheritSettings entity.Context.SetAlgorithmPolicy":                                               "Algorithm Format RotationDays ScheduleSet", // the new key has its own
+			"state.planner.restrictContext state.mergeContext state.copyRotationPeriod entity.Context.NarrowAlgorithmPolicy": "Layers",                                    // policies read it
 		},
 		notCopies: "transit.Service.newTransitRecords manifest.planner.contextRecord",
 	},

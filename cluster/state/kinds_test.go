@@ -40,7 +40,7 @@ var plainBytes = []string{
 // event and need no entry.
 var otherNumbers = []string{
 	// Past events.
-	"ActiveAt", "At", "BeganAt", "HeldAt", "LastProcess", "LastProtect", "LeftAt", "LegacyUsesSince", "MadeAt",
+	"ActiveAt", "At", "BeganAt", "HeldAt", "LastLookup", "LastProcess", "LastProtect", "LeftAt", "LegacyUsesSince", "MadeAt",
 	"OperatorEnded", "PrunedThrough", "SeenAt", "Since", "Until",
 	// The date that forcing restores, which must not be postponed.
 	"Due",

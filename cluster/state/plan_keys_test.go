@@ -148,7 +148,7 @@ func TestRollbackOfAContextLosesNoSetting(t *testing.T) {
 	new(planner).restrictContext(&next, &backup, rolledBack)
 
 	copytest.RequireCopied(t, "cluster/state/plan_keys.go", backup, next,
-		"Layers", "RotationDays", "RotateAfter", // restrictContext gives the reasons
-		"Tenant", "Name", "Algorithm", "Format", "Derivation", "ActiveKey", "Versions", "CreatedAt", "MinimumVersion",
+		"Layers", "RotationDays", "ScheduleSet", "RotateAfter", // restrictContext gives the reasons
+		"Tenant", "Name", "Algorithm", "Format", "Derivation", "ActiveKey", "LookupKey", "Versions", "CreatedAt", "MinimumVersion",
 		"Revision", "Transit", "MinimumFloor", "EarlierKeysExpire", "FormerName", "Reserved", "Stamps")
 }

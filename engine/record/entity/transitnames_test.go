@@ -17,5 +17,6 @@ func TestInheritSettingsLosesNoSetting(t *testing.T) {
 	// The exceptions belong to the key itself.
 	copytest.RequireCopied(t, "engine/record/entity/transitnames.go", old, next,
 		"Tenant", "Name", "Algorithm", "Format", "Derivation", "ActiveKey", "Versions", "CreatedAt", "MinimumVersion",
-		"RotationDays", "Revision", "Transit", "MinimumFloor", "EarlierKeysExpire", "FormerName", "Reserved", "Stamps")
+		"RotationDays", "Revision", "Transit", "MinimumFloor", "EarlierKeysExpire", "FormerName", "Reserved", "Stamps",
+		"LookupKey", "ScheduleSet")
 }

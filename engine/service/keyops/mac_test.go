@@ -26,7 +26,7 @@ func TestMACVersionSurvivesRotation(t *testing.T) {
 	ctx := t.Context()
 	for _, protection := range []keys.Protection{keys.Host, keys.HSM} {
 		key := w.NewKey(algs.HMACSHA256, protection)
-		stored, err := mac(w, key, 0)
+		stored, err := mac(w, key, 1)
 		w.Check(err)
 		for range 2 {
 			w.Check(testbed.Second(w.Engine.NamedKeys.RotateKey(ctx, w.Owner(), key)))
@@ -65,7 +65,7 @@ func TestMACVersionStates(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t)
 	key := w.NewKey(algs.HMACSHA256, keys.Host)
-	first, err := mac(w, key, 0)
+	first, err := mac(w, key, 1)
 	w.Check(err)
 	if _, err := mac(w, key, 2); !errors.Is(err, fault.NotFound) {
 		t.Errorf("a future version: %v", err)

@@ -54,7 +54,7 @@ func TestMessageLimitNeverRotatesAConvergentKey(t *testing.T) {
 	wantNotice("")
 }
 
-func TestRotationThatChangesHMACsIsAnnounced(t *testing.T) {
+func TestRotationThatKeepsHMACsIsNotAnnounced(t *testing.T) {
 	t.Parallel()
 	w := testbed.NewRecoveryFixture(t)
 	id := w.CreateTransitKey(transit.KeySpec{Name: "t-aes"}).ActiveKey()
@@ -65,8 +65,20 @@ func TestRotationThatChangesHMACsIsAnnounced(t *testing.T) {
 
 	w.Check(testbed.Second(w.Engine.Transit.HMAC(t.Context(), w.Call(), &transit.HMACRequest{Key: "t-aes"})))
 	w.Flush()
+	if n := w.NoticeOf(membership.CodeMessageLimitNear); n != nil {
+		t.Errorf("a key whose rotation keeps its HMACs is reported: %+v", n)
+	}
+}
+
+func TestRotationThatChangesHMACsIsAnnounced(t *testing.T) {
+	t.Parallel()
+	w := newLookupFixture(t, 8, false, func(c *engine.Config) { testbed.WithCluster(t, c) })
+	id := w.ActiveKey(lookupKey)
+	w.DrawBudget(id, keys.WarnAt)
+	w.lookUp()
+
 	n := w.NoticeOf(membership.CodeMessageLimitNear)
-	if n == nil || !strings.Contains(n.Names[0], id) || strings.Contains(n.Detail, "t-aes") {
+	if n == nil || !strings.Contains(n.Names[0], id) || strings.Contains(n.Detail, lookupKey) {
 		t.Errorf("got %+v, want a notice that has the key only among its names", n)
 	}
 }
