@@ -7255,7 +7255,7 @@ paths:
       summary: Deactivates a key version
       description: >-
         The version can still decrypt and verify. If it was the active version, its context or named key cannot protect
-        new data until it is rotated.
+        new data until it is rotated. If it is active and serves lookups, the request fails unless it is forced.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -7270,7 +7270,7 @@ paths:
         required: false
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/VersionChangeRequest" }
+            schema: { $ref: "#/components/schemas/DeactivateRequest" }
       responses:
         "200":
           description: The version.
@@ -13899,6 +13899,12 @@ components:
       additionalProperties: false
       properties:
         reason: { type: string, maxLength: 512 }
+    DeactivateRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        reason: { type: string, maxLength: 512 }
+        force: { type: boolean, description: Proceed even if the version serves lookups. }
     CompromiseRequest:
       type: object
       additionalProperties: false

@@ -109,6 +109,6 @@ def test_mac_batch(node: Node, crypto: CryptoServe) -> None:
     with node.owner() as owner:
         owner.send(calls.create_key({"name": "batch-macs", "algorithm": "HMAC-SHA256", "context": CONTEXT}))
         macs = crypto.mac_batch([b"a", b"b", b"a"], "batch-macs")
-        owner.send(calls.rotate_key("batch-macs"))
+        owner.send(calls.rotate_key("batch-macs", {"force": True}))
     assert macs[0] == macs[2] != macs[1]
     assert crypto.mac_batch([b"a"], "batch-macs", version=1) == macs[:1] != crypto.mac_batch([b"a"], "batch-macs")

@@ -212,7 +212,8 @@ func (a *aging) trustCA(n *node) {
 // rotateKeys rotates the named keys, and waits for the scheduled rotation of the context.
 func (a *aging) rotateKeys() {
 	for _, key := range monthlyKeys {
-		a.operator("rotate "+key.Name, func(c *client.Client) error { return errOf(c.RotateKey(a.ctx, key.Name)) })
+		request := wire.RotateRequest{Force: key.Name == "mac"} // its client names no version, but only verifies
+		a.operator("rotate "+key.Name, func(c *client.Client) error { return errOf(c.RotateKeyWith(a.ctx, key.Name, request)) })
 	}
 	a.eventually("rotate the transit key", func() error {
 		return errOf(a.vaultAs(a.entryNode(), a.token, "transit/keys/"+transitKey+"/rotate", map[string]any{}))

@@ -27,7 +27,7 @@ func TestOnlyRotationsByAgeWaitForBackups(t *testing.T) {
 		tenant := k.Store.View().Tenant(k.Tenant)
 		got := [3]uint32{tenant.Context("user-pii").Versions, tenant.NamedKey(named).Versions, tenant.Context("payment-data").Versions}
 		if got != versions {
-			t.Fatalf("got the versions %v, want %v", got, versions)
+			t.Fatalf("got the versions %v, want %v; the backlog is %+v", got, versions, k.Engine.Periodic.Backlog())
 		}
 	}
 

@@ -21,7 +21,7 @@ func (m *populator) keys() {
 			})
 			m.useKey(stringAt(a, "class"), name)
 			if !strings.Contains(name, "rsa") && !strings.Contains(name, "slh") { // slow to generate
-				m.do("owner", http.MethodPost, keysPath+"/"+name+"/rotate", nil)
+				m.rotateUsedKey(name)
 				m.useKey(stringAt(a, "class"), name)
 			}
 		}
@@ -40,6 +40,14 @@ func (m *populator) keys() {
 		{"key": "rsa-pss-2048-host", "hash": "SHA-512"},
 	} {
 		m.recordSignature(stringAt(form, "key"), form)
+	}
+}
+
+// rotateUsedKey forces the rotation only if it is rejected, because releases before 2.0 do not know that field.
+func (m *populator) rotateUsedKey(name string) {
+	path := keysPath + "/" + name + "/rotate"
+	if _, rotated := m.send("owner", http.MethodPost, path, nil); !rotated {
+		m.do("owner", http.MethodPost, path, object{"force": true})
 	}
 }
 

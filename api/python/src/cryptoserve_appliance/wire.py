@@ -2463,6 +2463,11 @@ class VersionChangeRequest(TypedDict):
     reason: NotRequired[str]
 
 
+class DeactivateRequest(TypedDict):
+    reason: NotRequired[str]
+    force: NotRequired[bool]
+
+
 class CompromiseRequest(TypedDict):
     reason: str
 

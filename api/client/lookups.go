@@ -15,3 +15,9 @@ func (c *Client) Rotate(ctx context.Context, name string) (wire.RotateResponse, 
 func (c *Client) RotateKey(ctx context.Context, name string) (wire.Key, error) {
 	return c.RotateKeyWith(ctx, name, wire.RotateRequest{})
 }
+
+// DeactivateVersion deactivates a key version. It fails if the version is active and serves lookups;
+// DeactivateVersionWith can force it.
+func (c *Client) DeactivateVersion(ctx context.Context, keyID, reason string) (wire.Version, error) {
+	return c.DeactivateVersionWith(ctx, keyID, wire.DeactivateRequest{Reason: reason})
+}
