@@ -116,6 +116,7 @@ func TestCalls(t *testing.T) {
 			name:   "rotate",
 			call:   func(ctx context.Context, c *Client) (any, error) { return c.Rotate(ctx, "odd/name") },
 			method: "POST", path: "/api/v1/contexts/odd%2Fname/rotate", authorization: bearer,
+			body:   `{}`,
 			answer: `{"context":"odd/name","key_id":"k2","version":2,"previous_key_id":"k1"}`,
 			want:   wire.RotateResponse{Context: "odd/name", KeyID: "k2", Version: 2, Previous: "k1"},
 		},

@@ -127,7 +127,7 @@ func TestRoutes(t *testing.T) {
 			return c.CreateKey(ctx, wire.CreateKeyRequest{Name: "k", Context: "x", Algorithm: "Ed25519"})
 		}, `POST /api/v1/keys {"name":"k","context":"x","algorithm":"Ed25519"}`, `{}`, false},
 		{"rotate key", func(ctx context.Context, c *Client) (any, error) { return c.RotateKey(ctx, "k") },
-			`POST /api/v1/keys/k/rotate `, `{}`, false},
+			`POST /api/v1/keys/k/rotate {}`, `{}`, false},
 		{"disable key", func(ctx context.Context, c *Client) (any, error) { return c.DisableKey(ctx, "k") },
 			`POST /api/v1/keys/k/disable `, `{}`, false},
 		{"enable key", func(ctx context.Context, c *Client) (any, error) { return c.EnableKey(ctx, "k") },

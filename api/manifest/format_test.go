@@ -32,7 +32,7 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 	testenv.Convention(t)
 	const (
 		assigned   = "id key_id created_at created_by updated_at updated_by revision warnings "
-		versions   = "version versions minimum_version " // key versions exist only in one cluster
+		versions   = "version versions minimum_version lookup_version " // key versions exist only in one cluster
 		credential = "public_key client_certificate certificate_key_sha256 proof kept_here keyless tokens_revoked_at " +
 			"overlap_ends_at "
 	)
@@ -41,8 +41,8 @@ func TestEveryAPIFieldIsExportedOrExcluded(t *testing.T) {
 		api      []any
 		excluded string
 	}{
-		{Context{}, []any{wire.Context{}, wire.CreateContextRequest{}, wire.ChangeContextRequest{}}, versions + "blocked transit"}, // as transit_keys
-		{Key{}, []any{wire.Key{}, wire.CreateKeyRequest{}}, versions + "fips label deleted"},                                       // derived by the server
+		{Context{}, []any{wire.Context{}, wire.CreateContextRequest{}, wire.ChangeContextRequest{}}, versions + "blocked force transit"}, // as transit_keys
+		{Key{}, []any{wire.Key{}, wire.CreateKeyRequest{}}, versions + "fips label deleted"},                                             // derived by the server
 		{Policy{}, []any{wire.Policy{}, wire.CreatePolicyRequest{}}, ""},
 		{Issuer{}, []any{wire.Issuer{}, wire.CreateIssuerRequest{}, wire.SetIssuerKeysRequest{}}, "keys"}, // as jwks
 		{struct{}{}, []any{wire.IssuerKey{}}, "type public_key algorithm"},                                // as a JWK

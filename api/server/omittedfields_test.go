@@ -52,7 +52,7 @@ var updateRequests = map[string]struct {
 		secret_grants.write signing_grants signing_grants.context signing_grants.max_keys`},
 	"changeClusterSettings": {wire.ChangeClusterSettingsRequest{}, "set unset revision dry_run confirm"},
 	"changeContext": {wire.ChangeContextRequest{}, `
-		revision description algorithm format algorithm_policy algorithm_policy.enforcement
+		force revision description algorithm format algorithm_policy algorithm_policy.enforcement
 		algorithm_policy.allowed_algorithms algorithm_policy.minimum_bits algorithm_policy.require_quantum_safe
 		algorithm_policy.allowed_ciphers algorithm_policy.allowed_modes layers layers.data_identity
 		layers.data_identity.category layers.data_identity.subcategory layers.data_identity.sensitivity

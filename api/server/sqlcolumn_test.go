@@ -121,7 +121,7 @@ func TestColumnBlindIndex(t *testing.T) {
 	f := newFixture(t)
 	app, ctx := f.openSDK(), t.Context()
 	f.mustRun(`POST /api/v1/keys {"name":"index","context":"user-pii","algorithm":"HMAC-SHA256"}`)
-	mac, err := app.Client().MAC(ctx, wire.MACRequest{Key: "index", Message: []byte("users.email\x00" + columnSecret)})
+	mac, err := app.Client().MAC(ctx, wire.MACRequest{Key: "index", Version: 1, Message: []byte("users.email\x00" + columnSecret)})
 	f.Check(err)
 	want := hex.EncodeToString(mac.MAC)
 	f.mustRun("POST /api/v1/keys/index/rotate", rotatePII)

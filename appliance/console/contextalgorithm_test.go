@@ -15,5 +15,5 @@ func TestUnchangedContextLosesNoSetting(t *testing.T) {
 	request := unchangedContext(&stored)
 
 	// The server keeps the exceptions if a request omits them.
-	copytest.RequireCopied(t, "appliance/console/contextalgorithm.go", stored, request, "Algorithm", "Format")
+	copytest.RequireCopied(t, "appliance/console/contextalgorithm.go", stored, request, "Algorithm", "Format", "Force")
 }

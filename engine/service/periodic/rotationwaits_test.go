@@ -37,7 +37,7 @@ func TestOnlyRotationsByAgeWaitForBackups(t *testing.T) {
 	k.MustEncrypt("payment-data", "p", "")
 	for range 3 {
 		k.MustRunTasks()
-		k.RunBackupTasks(0)
+		k.Engine.Admission.WaitBackground()
 		want([3]uint32{1, 1, 2})
 		if got := k.Engine.Periodic.Backlog(); len(got) != 1 || got[0].Waiting != 2 || !strings.Contains(got[0].Reason, "backup") {
 			t.Fatalf("got the backlog %+v, want two rotations that wait for a backup", got)
@@ -46,8 +46,7 @@ func TestOnlyRotationsByAgeWaitForBackups(t *testing.T) {
 
 	k.Check(os.Rename(unmounted, path))
 	k.RunBackupTasks(testbed.Day)
-	k.RunBackupTasks(0)
 	k.MustRunTasks()
-	k.RunBackupTasks(0)
+	k.Engine.Admission.WaitBackground()
 	want([3]uint32{2, 2, 2})
 }
