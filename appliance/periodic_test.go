@@ -43,7 +43,7 @@ func TestPeriodicTasks(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := 0
-	call := &usecase.Call{Subject: n.engine.Authn.SessionSubject(session.Hash)}
+	call := &usecase.Call{Subject: n.engine.Authn.SessionSubject(session.Hash), Force: true}
 	if _, err := n.engine.KeyVersions.DestroyVersion(t.Context(), call, old, "test", &now); err != nil {
 		t.Fatal(err)
 	}

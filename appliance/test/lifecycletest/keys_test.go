@@ -192,7 +192,7 @@ func (w *world) scheduleDestruction(v *version, days int) {
 		if err != nil || stateOf(current) != live {
 			return err
 		}
-		return errOf(c.DestroyVersion(w.ctx, v.id, wire.DestroyRequest{Reason: "test", WaitDays: &days}))
+		return errOf(c.DestroyVersion(w.ctx, v.id, wire.DestroyRequest{Reason: "test", WaitDays: &days, Force: true}))
 	})
 	v.state, v.active = scheduled, false
 }

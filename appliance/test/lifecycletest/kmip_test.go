@@ -33,7 +33,7 @@ func replaceKMIPObject(w *world) {
 	w.operator("destroy "+o.id, func(c *client.Client) error {
 		current, err := c.KMIPObject(w.ctx, o.id)
 		if err == nil && current.DestroyedAt == "" && !current.Erased {
-			_, err = c.DestroyKMIPObject(w.ctx, o.id, wire.DestroyKMIPObjectRequest{Reason: "test", WaitDays: new(0)})
+			_, err = c.DestroyKMIPObject(w.ctx, o.id, wire.DestroyKMIPObjectRequest{Reason: "test", WaitDays: new(0), Force: true})
 		}
 		return err
 	})

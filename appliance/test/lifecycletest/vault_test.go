@@ -159,7 +159,7 @@ func (w *world) destroySecret() {
 		}
 		w.note("destroy %v", s)
 		w.admin(s.tenant, "destroy "+s.String(), func(c *client.Client) error {
-			request := wire.DestroySecretRequest{Path: secretPath, Versions: []uint32{s.number}, Reason: "test", WaitDays: new(0)}
+			request := wire.DestroySecretRequest{Path: secretPath, Versions: []uint32{s.number}, Reason: "test", WaitDays: new(0), Force: true}
 			return errOf(c.DestroySecret(w.ctx, secretStore, request))
 		})
 		s.destroyed = true

@@ -88,7 +88,7 @@ func TestConsoleKMIPObjects(t *testing.T) {
 		}
 		form := b.plan(link)
 		if step.confirm != "" {
-			form = url.Values{"plan": form["plan"], "confirm": {step.confirm}, "reason": {"retired"}}
+			form = url.Values{"plan": form["plan"], "confirm": {step.confirm}, "reason": {"retired"}, "force": {"on"}}
 		}
 		if resp, text := b.open(link, form); resp.StatusCode != http.StatusSeeOther {
 			t.Fatalf("%s: got status %s, want 303: %s", link, resp.Status, text)

@@ -55,7 +55,7 @@ func TestConsoleSecrets(t *testing.T) {
 		{"change-secret", url.Values{"labels": {"team=web"}}, 200, `{"team":"web"}`},
 		{"delete-secret-version", nil, 404, `"destroyed":false`},
 		{"undelete-secret-version", nil, 200, "hunter2"},
-		{"destroy-secret", url.Values{"confirm": {name}, "reason": {"retired"}}, 404, `"errors":[]`},
+		{"destroy-secret", url.Values{"confirm": {name}, "reason": {"retired"}, "force": {"on"}}, 404, `"errors":[]`},
 		{"cancel-secret-destruction", nil, 200, "hunter2"},
 	} {
 		link := follow(page, "/do/"+step.operation+"/")

@@ -32,7 +32,7 @@ func TestErasingOnePerson(t *testing.T) {
 	var keyID string
 	follow := func(lines ...string) (last string) {
 		for _, line := range lines {
-			line = strings.NewReplacer("shop", "demo", "VERSION", keyID, "'", "").Replace(line)
+			line = strings.NewReplacer("shop", "demo", "VERSION", keyID, "NUMBER", "1", "'", "").Replace(line)
 			out, err := ownerCLI(t, d, strings.Fields(line)[1:]...).CombinedOutput()
 			if err != nil {
 				t.Fatalf("%s: %v: %s", line, err, out)

@@ -16,6 +16,7 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/service/keyimport"
+	"cryptoserve/engine/usecase"
 )
 
 // Imported keys that never decrypted anything can be replaced. Keys known to be correct cannot.
@@ -69,7 +70,7 @@ func TestLegacyWithTheWrongSalt(t *testing.T) {
 	if _, err := w.Engine.Imports.DestroyLegacy(ctx, w.Owner(), wrong.Master, "wrong salt"); err != nil {
 		t.Errorf("the wrong one: %v", err)
 	}
-	if _, err := w.Engine.Imports.DestroyLegacy(ctx, w.Owner(), right.Master, "over"); !errors.Is(err, fault.KeyState) || opens() != nil {
+	if _, err := w.Engine.Imports.DestroyLegacy(ctx, w.Owner(), right.Master, "over"); fault.CauseOf(err) != usecase.CauseLossRisk || opens() != nil {
 		t.Errorf("one that is needed: %v", err)
 	}
 	if _, err := w.Engine.Imports.DestroyLegacy(ctx, w.Owner(), right.Master, ""); !errors.Is(err, fault.Malformed) {
