@@ -9018,8 +9018,9 @@ paths:
       summary: Starts a master key rotation
       description: >-
         The responding node's HSM generates the key, which is then copied to every other node's HSM. It becomes active
-        once all nodes hold it; list the master keys to follow progress. Existing keys remain under the previous master
-        key.
+        once all nodes hold it, and custodians or a standby do too; list the master keys to follow progress. Otherwise it
+        stays pending, and repeating the request with the same options confirms that the off-site HSM copy has it.
+        Existing keys remain under the previous master key.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -11658,7 +11659,7 @@ components:
       additionalProperties: false
       required: [kind, id, what, due, next_step]
       properties:
-        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, reseal, dismissal, retention, approvers, certificate] }
+        kind: { type: string, x-extensible-enum: [approval, join, settings, restore, retirement, reseal, rotation, dismissal, retention, approvers, certificate] }
         id: { type: string }
         what: { type: string }
         due: { type: string, format: date-time, description: The deadline for the decision. }
@@ -14239,7 +14240,7 @@ components:
       required: [id, kind, act, resource, details, requester, created_at, expires_at]
       properties:
         id: { type: string }
-        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, reseal, dismissal, retention, approvers] }
+        kind: { type: string, x-extensible-enum: [settings, join, restore, retirement, reseal, rotation, dismissal, retention, approvers] }
         act: { type: string, description: The audit action of the operation. }
         resource: { type: string, description: "The settings revision, node name, backup ID, backup target, master key generation, or the action and users of changeDualControl." }
         details: { type: array, items: { type: string }, description: A description of the requested operation. }
@@ -14248,6 +14249,7 @@ components:
         expires_at: { type: string, format: date-time }
         restore: { $ref: "#/components/schemas/RequestedRestore" }
         schedule: { $ref: "#/components/schemas/BackupSchedule" }
+        rotation: { $ref: "#/components/schemas/RotateMasterKeyRequest" }
         abandon: { type: boolean, description: Whether a retirement keeps the master key in the HSMs. }
         node: { type: string, description: The ID of the node whose certificate is to change. }
         digest: { type: string, description: The digest of the certificate chain to install. }
@@ -15060,7 +15062,10 @@ components:
           type: boolean
           description: >-
             Rotates every context and named key once the master key is active. If tenant is set, only that tenant's keys
-            are rotated.
+            are rotated. Under dual control, a second operator must make the same request within 24 hours.
+        force:
+          type: boolean
+          description: Activates the master key without an off-site copy, and rotates keys even if they serve lookups.
         tenant:
           type: string
           maxLength: 128
@@ -15200,8 +15205,8 @@ components:
         warnings:
           type: array
           description: >-
-            Names the keys that serve lookups in the response to a rotation with rotate_keys, and the backups that still
-            hold a deleted tenant's keys in the response to a retirement.
+            In the response to a retirement, names the backups that still hold a deleted tenant's keys, the deleted
+            backups that a bucket keeps, and what could not be checked.
           items: { type: string }
     MasterKey:
       type: object
@@ -15260,6 +15265,12 @@ components:
           type: array
           items: { type: string }
           description: The standbys that must receive this generation before existing keys are re-encrypted under it.
+        awaits_operator:
+          type: boolean
+          description: Whether this pending generation is activated only if an operator confirms or forces it. See next_step.
+        rotate_keys:
+          type: boolean
+          description: Whether the activation of this pending generation also rotates the contexts and named keys.
     MasterKeyNeed:
       type: object
       description: The number of records of one kind that need a master key.

@@ -69,7 +69,7 @@ func TestSettingsAndLoginStateFollowTheMasterKey(t *testing.T) {
 		t.Fatal("the node rejects its own login state")
 	}
 
-	l.expectPost("/api/v1/cluster/master-keys", l.session, `{}`, http.StatusOK, "generations")
+	l.expectPost("/api/v1/cluster/master-keys", l.session, `{"force":true}`, http.StatusOK, "generations")
 	l.awaitSettingsCopy(2)
 	l.await("the rejection of login state under generation 1", func() bool { return !accepted() })
 	if !l.beginLogin()() {

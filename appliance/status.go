@@ -156,6 +156,7 @@ func (n *node) conditions() health.Conditions {
 		Clock:        n.clockFinding(),
 		MasterKey:    n.engine.MasterKeys.MissingMasterKey(),
 		Rotation:     n.engine.MasterKeys.StalledRotation(),
+		OldShares:    n.engine.MasterKeys.OldShares(),
 		Reload:       cmp.Or(n.tmpProblem.Load(), n.reloadFailure.Load(), n.fileProblem.Load()),
 		AuditLog:     n.signer.TamperFinding(),
 		Unsigned:     n.signer.UnsignedFinding(),

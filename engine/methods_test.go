@@ -17,7 +17,7 @@ var steps = strings.Fields(`
 	Contexts.RotateFrom Encryption.Batch Encryption.DataKeyWith Encryption.DecryptBatchWith Encryption.DecryptWith
 	Encryption.EncryptBatchWith Encryption.EncryptWith Encryption.OpenFrame Encryption.RewrapBatchWith
 	Encryption.RewrapWith HSMKeys.BeginCreation HSMKeys.StoreTenant KeyOps.MACItems KeyOps.MACMessage
-	KeyOps.VerifyMACWith KeyOps.VerifyWith MasterKeys.RetirementObstacle NamedKeys.AddKey
+	KeyOps.VerifyMACWith KeyOps.VerifyWith MasterKeys.RetirementObstacle MasterKeys.RevokeOldShares NamedKeys.AddKey
 	NamedKeys.AddKeyVersion NamedKeys.FindAdoption NamedKeys.RotateFrom
 `)
 

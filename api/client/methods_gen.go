@@ -3078,8 +3078,9 @@ func (c *Client) MasterKeys(ctx context.Context) (wire.MasterKeys, error) {
 // RotateMasterKey starts a master key rotation.
 //
 // The responding node's HSM generates the key, which is then copied to every other node's HSM. It becomes active
-// once all nodes hold it; list the master keys to follow progress. Existing keys remain under the previous master
-// key.
+// once all nodes hold it, and custodians or a standby do too; list the master keys to follow progress. Otherwise it
+// stays pending, and repeating the request with the same options confirms that the off-site HSM copy has it.
+// Existing keys remain under the previous master key.
 //
 // It calls POST /api/v1/cluster/master-keys. It is not retried if the outcome of an attempt is unknown. It may take
 // minutes; see Config.KeygenTimeout.

@@ -91,6 +91,9 @@ func (s *Server) listClusterRequests(x *exchange) error {
 			Requester: r.Requester, CreatedAt: formatUnixMilli(r.CreatedAt), ExpiresAt: formatUnixMilli(r.ExpiresAt),
 			Abandon: r.Abandon, Node: r.Node, Digest: r.Digest, ResourceName: r.ResourceName,
 		}
+		if o := r.Rotation; o != nil {
+			next.Rotation = &wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: o.Tenant, Generation: o.Generation, Force: o.Force}
+		}
 		if o := r.Restore; o != nil {
 			next.Restore = &wire.RequestedRestore{
 				Force: o.Force, NewCluster: o.NewCluster, IgnoreProblems: o.IgnoreProblems,

@@ -184,7 +184,7 @@ func wireProcess(p *nodes.Process) *wire.NodeProcess {
 // removedNodeWarning is shown to the operator who removes a node.
 const removedNodeWarning = "the node's HSM still holds the cluster keys, so anyone with that HSM and its PIN can " +
 	"decrypt all tenants' data and the backups. Erase or destroy the HSM and the disk, or replace the keys with " +
-	"'cryptoserve cluster rotate-master-key --rotate-keys' and the other steps in runbooks/removed-node.md"
+	"'cryptoserve cluster rotate-master-key --rotate-keys --force' and the other steps in runbooks/removed-node.md"
 
 func wireMember(m *entity.Member) wire.ClusterMember {
 	out := wire.ClusterMember{
@@ -358,6 +358,7 @@ func (s *Server) listMasterKeys(x *exchange) error {
 }
 
 func (s *Server) rotateMasterKey(x *exchange, in *wire.RotateMasterKeyRequest) error {
+	x.call.Force = in.Force
 	spec := masterkeys.RotationSpec{Tenant: in.Tenant, RotateKeys: in.RotateKeys, Generation: in.Generation}
 	return respondAs(x, wireMasterKeys)(s.config.Engine.MasterKeys.RotateMasterKey(x.r.Context(), &x.call, spec))
 }
@@ -395,6 +396,7 @@ func wireMasterKeys(k *masterkeys.MasterKeys) wire.MasterKeys {
 			TenantID: m.Tenant, Protects: m.Protects, KeyVersions: m.Versions,
 			Nodes: make([]wire.MasterKeyNode, 0, len(m.Nodes)), Removed: m.Removed, Abandoned: m.Abandoned,
 			AwaitedStandbys: m.AwaitedStandbys, CreatedActiveVersions: m.CreatedActive,
+			AwaitsOperator: m.OperatorStep != "", RotateKeys: m.RotateKeys,
 		}
 		for _, n := range m.Needs {
 			need := wire.MasterKeyNeed{What: n.What, Count: n.Count, Ends: n.Remedy()}

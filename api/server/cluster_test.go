@@ -21,7 +21,7 @@ const (
 	clusterPath     = "/api/v1/cluster"
 	inviteMember    = "POST " + clusterPath + `/invitations {"expires_minutes":5}`
 	removeMember    = "DELETE " + clusterPath + `/members/node_2 {"force":true,"reason":"dead"}`
-	rotateMasterKey = "POST " + clusterPath + `/master-keys {"rotate_keys":true,"tenant":"default","generation":4}`
+	rotateMasterKey = "POST " + clusterPath + `/master-keys {"rotate_keys":true,"tenant":"default","generation":4,"force":true}`
 	denyJoin        = "POST " + clusterPath + "/joins/join_4/deny {}"
 	nodeCertificate = clusterPath + "/members/node_2/certificate"
 )

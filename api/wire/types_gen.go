@@ -1520,7 +1520,8 @@ type Overview struct {
 //
 // A request that is waiting for the caller's decision.
 type Waiting struct {
-	// One of: approval, join, settings, restore, retirement, reseal, dismissal, retention, approvers, certificate.
+	// One of: approval, join, settings, restore, retirement, reseal, rotation, dismissal, retention, approvers,
+	// certificate.
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 	What string `json:"what"`
@@ -4339,7 +4340,7 @@ type ClusterRequests struct {
 // An operation on the cluster that awaits a second operator.
 type ClusterRequest struct {
 	ID string `json:"id"`
-	// One of: settings, join, restore, retirement, reseal, dismissal, retention, approvers.
+	// One of: settings, join, restore, retirement, reseal, rotation, dismissal, retention, approvers.
 	Kind string `json:"kind"`
 	// The audit action of the operation.
 	Act string `json:"act"`
@@ -4353,9 +4354,10 @@ type ClusterRequest struct {
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
 	// An RFC 3339 time.
-	ExpiresAt string            `json:"expires_at"`
-	Restore   *RequestedRestore `json:"restore,omitempty"`
-	Schedule  *BackupSchedule   `json:"schedule,omitempty"`
+	ExpiresAt string                  `json:"expires_at"`
+	Restore   *RequestedRestore       `json:"restore,omitempty"`
+	Schedule  *BackupSchedule         `json:"schedule,omitempty"`
+	Rotation  *RotateMasterKeyRequest `json:"rotation,omitempty"`
 	// Whether a retirement keeps the master key in the HSMs.
 	Abandon bool `json:"abandon,omitempty"`
 	// The ID of the node whose certificate is to change.
@@ -4375,6 +4377,20 @@ type RequestedRestore struct {
 	NewCluster     bool     `json:"new_cluster"`
 	IgnoreProblems bool     `json:"ignore_problems"`
 	UseBackupKeys  []string `json:"use_backup_keys"`
+}
+
+// RotateMasterKeyRequest is the request body of POST /api/v1/cluster/master-keys.
+type RotateMasterKeyRequest struct {
+	// Rotates every context and named key once the master key is active. If tenant is set, only that tenant's keys are
+	// rotated. Under dual control, a second operator must make the same request within 24 hours.
+	RotateKeys bool `json:"rotate_keys,omitempty"`
+	// Activates the master key without an off-site copy, and rotates keys even if they serve lookups.
+	Force bool `json:"force,omitempty"`
+	// The name or ID of a tenant that gets a dedicated master key. If omitted, the cluster's master key is rotated.
+	Tenant string `json:"tenant,omitempty"`
+	// The number of the new generation. If the HSM already holds keys with that number that are not marked with a
+	// cluster ID, the cluster uses them. The default is the next free number.
+	Generation uint32 `json:"generation,omitempty"`
 }
 
 // ClusterRequestRejection is the request body of POST /api/v1/cluster/requests/reject.
@@ -5042,18 +5058,6 @@ type RotateCAResponse struct {
 	NextStep      string `json:"next_step"`
 }
 
-// RotateMasterKeyRequest is the request body of POST /api/v1/cluster/master-keys.
-type RotateMasterKeyRequest struct {
-	// Rotates every context and named key once the master key is active. If tenant is set, only that tenant's keys are
-	// rotated.
-	RotateKeys bool `json:"rotate_keys,omitempty"`
-	// The name or ID of a tenant that gets a dedicated master key. If omitted, the cluster's master key is rotated.
-	Tenant string `json:"tenant,omitempty"`
-	// The number of the new generation. If the HSM already holds keys with that number that are not marked with a
-	// cluster ID, the cluster uses them. The default is the next free number.
-	Generation uint32 `json:"generation,omitempty"`
-}
-
 // HSMKeys is the response of GET /api/v1/cluster/hsm-keys.
 type HSMKeys struct {
 	Nodes []NodeHSMKeys `json:"nodes"`
@@ -5145,8 +5149,8 @@ type MasterKeys struct {
 	StoppingVersions []string `json:"stopping_versions,omitempty"`
 	// The number of all versions that will stop signing.
 	StoppingCount int `json:"stopping_count,omitzero"`
-	// Names the keys that serve lookups in the response to a rotation with rotate_keys, and the backups that still hold
-	// a deleted tenant's keys in the response to a retirement.
+	// In the response to a retirement, names the backups that still hold a deleted tenant's keys, the deleted backups
+	// that a bucket keeps, and what could not be checked.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -5185,6 +5189,10 @@ type MasterKey struct {
 	Removed []string `json:"removed,omitempty"`
 	// The standbys that must receive this generation before existing keys are re-encrypted under it.
 	AwaitedStandbys []string `json:"awaited_standbys,omitempty"`
+	// Whether this pending generation is activated only if an operator confirms or forces it. See next_step.
+	AwaitsOperator bool `json:"awaits_operator,omitempty"`
+	// Whether the activation of this pending generation also rotates the contexts and named keys.
+	RotateKeys bool `json:"rotate_keys,omitempty"`
 }
 
 // MasterKeyNeed is used in MasterKey.NeededBy.

@@ -291,33 +291,9 @@ var clusterOperations = []*operation{
 	},
 	{
 		name: "rotate-master-key", permission: rbac.RotateMasterKey, label: "Rotate master key", title: "Rotate the master key", planName: "cluster.master-key-rotate",
-		command: "cryptoserve cluster rotate-master-key", notice: "Master key rotation has started. The new key " +
-			"is being distributed to all HSMs.",
+		command: "cryptoserve cluster rotate-master-key", notice: "The request was accepted. The Master keys page shows the next step.",
 		returnURL: func(string) string { return pageURL("master-keys") },
-		fields: func(v *request, _ string) ([]field, error) {
-			return []field{
-				v.picker(field{Name: "tenant", Label: "Tenant", Help: "Rotate this tenant's dedicated master " +
-					"key. Leave empty to rotate the cluster master key."}, pickTenant),
-				{Name: "keys", Label: "Also rotate the keys of all contexts and all named keys (if a tenant is " +
-					"set, only in that tenant)", Kind: checkboxField},
-				{
-					Name: "generation", Label: "Generation", Kind: numberField,
-					Help: "The sequence number of the new master key. Leave empty to use the next number. If you " +
-						"created the new key in the HSMs yourself, enter its number.",
-				},
-			}, nil
-		},
-		run: func(v *request, _ string, f formValues) (outcome, error) {
-			generation, err := f.number("generation")
-			if err != nil {
-				return outcome{}, err
-			}
-			started, err := v.api.RotateMasterKey(v.ctx, wire.RotateMasterKeyRequest{
-				Tenant: f.text("tenant"), RotateKeys: f.checked("keys"),
-				Generation: uint32(generation), // #nosec G115 -- number checks the range
-			})
-			return outcome{sections: append(warningSections(started.Warnings), rotatedVersionSections(&started)...)}, err
-		},
+		fields:    masterKeyRotationFields, run: rotateMasterKey,
 	},
 	{
 		name: "cancel-rotation", permission: rbac.CancelRotation, label: "Cancel rotation",
@@ -384,7 +360,7 @@ var clusterOperations = []*operation{
 			retired, err := v.api.RetireMasterKey(v.ctx, strconv.Itoa(generation), wire.RetireMasterKeyRequest{
 				LoseBackups: f.checked("lose"), DeleteInherited: f.checked("inherited"), Abandon: f.checked("abandon"),
 			})
-			return outcome{sections: warningSections(retired.Warnings)}, err
+			return outcome{sections: retirementSections(&retired)}, err
 		},
 	},
 	{

@@ -26,7 +26,7 @@ func clusterRequestSections(v *request) ([]section, error) {
 		"settings": "approve-cluster-settings", "join": "approve-join", "restore": "approve-restore",
 		"retirement": "approve-retirement", "dismissal": "approve-dismissal", "approvers": "approve-approvers",
 		"certificate": "approve-certificate", "reseal": "approve-reseal",
-		"retention": "approve-retention",
+		"retention": "approve-retention", "rotation": "approve-rotation",
 	}
 	for _, r := range list.Requests {
 		buttons := v.buttons(r.ID, "reject-request")
@@ -102,6 +102,7 @@ var clusterRequestOperations = []*operation{
 		{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
 	}, approveRetirement),
 	approveOperation("reseal", rbac.RetireMasterKey, nil, approveReseal),
+	approveOperation("rotation", rbac.RotateMasterKey, nil, approveRotation),
 	{
 		name: "approve-approvers", permission: rbac.ChangeDualControl, label: "Approve",
 		title: "Approve the change of dual control", plan: clusterRequestLines, returnURL: approvalsURL,
@@ -158,5 +159,5 @@ func approveRetirement(v *request, r *wire.ClusterRequest, f formValues) (outcom
 	retired, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{
 		LoseBackups: f.checked("lose"), DeleteInherited: f.checked("inherited"), Abandon: r.Abandon,
 	})
-	return outcome{sections: warningSections(retired.Warnings)}, err
+	return outcome{sections: retirementSections(&retired)}, err
 }

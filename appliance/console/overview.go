@@ -56,7 +56,7 @@ func (v *request) remedies(code string) []link {
 			return nil
 		}
 		return []link{{Text: "KMIP clients", URL: kmipClientsURL("")}}
-	case "master-key-missing", "master-key-rotation-stalled", "keys-rotated":
+	case "master-key-missing", "master-key-rotation-stalled", "master-key-rotation-waiting", "old-shares-valid", "keys-rotated":
 		return page("Master keys", "master-keys")
 	case "hsm-key-unusable":
 		return page("Keys in HSMs", "hsm-keys")

@@ -128,8 +128,8 @@ func sentence(text string) string {
 // CheckExportable returns a finding for each master key generation that the HSM vendor's utility cannot back up.
 func CheckExportable(unexportable []uint32) (list []Finding) {
 	for _, generation := range unexportable {
-		next := "Run 'cryptoserve cluster rotate-master-key', back up the new key with the vendor utility, then retire " +
-			"the old generation."
+		next := "Run 'cryptoserve cluster rotate-master-key', back up the new key with the vendor utility, repeat the " +
+			"command if the key is still pending, then retire the old generation."
 		if generation == 1 {
 			next = "The key cannot be made extractable, and the cluster always needs generation 1. Set up a new cluster, " +
 				"back up its master key with the vendor utility, and re-encrypt your data there."

@@ -84,13 +84,6 @@ func (b *Base) StoppingVersions(c *Call, tenant string) []string {
 	})
 }
 
-// LookupVersions is like StoppingVersions for the versions that serve lookups; see entity.ServesLookups.
-func (b *Base) LookupVersions(c *Call, tenant string, unflushed func(keyID string) keys.Usage) []string {
-	return b.rotatingNames(c, tenant, func(records TenantView, v *keys.Version) bool {
-		return entity.ServesLookups(records, v, unflushed)
-	})
-}
-
 // LookupRisks returns a risk for each key that serves lookups and that a rotation of a master key with its keys replaces.
 // The tenant is as for StoppingVersions.
 func (b *Base) LookupRisks(c *Call, tenant string) (risks loss.Risks) {

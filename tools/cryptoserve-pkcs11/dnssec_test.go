@@ -113,7 +113,7 @@ func TestClientKnot(t *testing.T) {
 	}
 
 	generated := h.hsmKeys()
-	h.shell("cryptoserve cluster rotate-master-key --rotate-keys --yes")
+	h.shell("cryptoserve cluster rotate-master-key --rotate-keys --force --yes")
 	for _, key := range generated {
 		noError(t, knot.Await(patience, func() bool { return must(h.owner.Key(t.Context(), key.Key)).KeyID != key.KeyID }))
 	}

@@ -23,7 +23,7 @@ var approvers = map[string]approveFunc{
 	"settings": (*app).approveSettings, "join": (*app).approveJoin, "restore": (*app).approveRestore,
 	"retirement": (*app).approveRetirement, "reseal": (*app).approveReseal, "dismissal": (*app).approveDismissal,
 	"approvers": (*app).approveApprovers, "certificate": (*app).approveCertificate,
-	"retention": (*app).approveRetention,
+	"retention": (*app).approveRetention, "rotation": (*app).approveRotation,
 }
 
 func isClusterRequest(id string) bool {

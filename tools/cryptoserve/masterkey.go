@@ -19,6 +19,9 @@ import (
 // masterKeyPoll is the polling interval while waiting for a new master key to become active.
 const masterKeyPoll = time.Second
 
+// masterKeyWait is the default time to wait for that.
+const masterKeyWait = 5 * time.Minute
+
 func (a *app) rotateMasterKeyCommand() *cobra.Command {
 	var req wire.RotateMasterKeyRequest
 	var wait time.Duration
@@ -26,24 +29,27 @@ func (a *app) rotateMasterKeyCommand() *cobra.Command {
 		Use: "rotate-master-key", Short: "Rotate the master key and wrapping keys",
 		Long: `Rotate the cluster's master key and wrapping keys, for example after removing a node whose
 HSM still holds them. One HSM generates the new keys, and the other HSMs receive them by
-the same method as when their nodes joined. The new master key becomes active once every
-node has it. Service continues during the rotation, and existing data can still be
-decrypted.
+the same method as when their nodes joined. Service continues during the rotation, and
+existing data can still be decrypted.
+
+The new master key becomes active once every node has it, and custodians or a standby do
+too. Otherwise it stays pending, and the command shows its check value. Update your
+off-site HSM copy, and repeat the command to confirm that the copy has the key. --force
+activates the key without a copy; use it if the previous key is lost or exposed.
 
 With --rotate-keys, every context and named key is rotated afterward, so that the old
 master key cannot decrypt new data. That also changes HMACs, convergent ciphertexts and the
-public keys of signing keys. Certified key versions, including those that applications
-generated, keep signing until they are withdrawn. The command lists them, and the versions
-that stop signing, and warns of keys that serve lookups. Dual control does not cover
---rotate-keys, so the status reports it to all operators for seven days. If the custodians'
-shares are exposed, replace them first.
+public keys of signing keys. It needs --force if keys serve lookups, and a second operator
+under dual control. Certified key versions, including those that applications generated,
+keep signing until they are withdrawn. The command lists them, and the versions that stop
+signing. If the custodians' shares are exposed, replace them first.
 
 --tenant creates or rotates a dedicated master key, which protects only that tenant's new
 keys. Each master key is rotated separately: after losing a node, run the command for the
 cluster and for each tenant that has a dedicated master key.
 
-The command waits for the new key to become active, for at most the time set by --wait.
-The rotation continues even if the command exits. Check progress with
+The command waits until the new key is active or needs your confirmation, for at most the
+time set by --wait. The rotation continues even if the command exits. Check progress with
 'cryptoserve cluster master-key', or cancel with 'cryptoserve cluster cancel-rotation'.
 
 Each master key has a generation number. The rotation uses the next number that no
@@ -51,45 +57,56 @@ cluster has used in the HSM. If you already created a key for that number with t
 vendor's utility, it becomes the new master key. After a restore from a backup, such a key
 might belong to the original cluster, so it is used only if you pass its number with
 --generation.`,
-		Example: "  cryptoserve cluster rotate-master-key --rotate-keys\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			keys, err := call(cmd.Context(), a, withArg((*client.Client).RotateMasterKey, req))
-			if err != nil {
-				return err
-			}
-			started := keys
-			a.warn(started.Warnings)
-			if req.RotateKeys && keys.CertifiedCount > 0 {
-				a.note("%d certified key version(s) will keep signing until they are withdrawn: %s", keys.CertifiedCount,
-					cellText(keys.CertifiedVersions))
-			}
-			if keys.StoppingCount > 0 {
-				a.note("%d key version(s) will stop signing for PKCS#11 and native API clients: %s", keys.StoppingCount,
-					cellText(keys.StoppingVersions))
-			}
-
-			keys, err = a.awaitMasterKey(cmd.Context(), keys, wait)
-			if err != nil {
-				return err
-			}
-			if req.Tenant != "" { // later responses cover all tenants
-				keys.CertifiedVersions, keys.CertifiedCount = started.CertifiedVersions, started.CertifiedCount
-			}
-			keys.StoppingVersions = started.StoppingVersions
-			keys.StoppingCount = started.StoppingCount
-			keys.Warnings = started.Warnings
-
-			return a.print(keys, masterKeysView(keys))
-		},
+		Example: "  cryptoserve cluster rotate-master-key\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys --force",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.rotateMasterKey(cmd.Context(), req, wait) },
 	}
 	cmd.Flags().BoolVar(&req.RotateKeys, "rotate-keys", false, "also rotate every context and named key")
 	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "create or rotate the dedicated master key of the tenant with "+
 		"this `name` or ID")
 	cmd.Flags().Uint32Var(&req.Generation, "generation", 0, "`number` of the new generation (default: the next free one)")
-	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "maximum time to wait for the new key to become active; "+
+	cmd.Flags().DurationVar(&wait, "wait", masterKeyWait, "maximum time to wait for the new key to become active; "+
 		"0 returns immediately")
+	addForceFlag(cmd, &req.Force, "the new key has no off-site copy, or --rotate-keys changes lookups")
 	tenant := func(*client.Client, context.Context, []string) (string, error) { return req.Tenant, nil }
 	return a.requireConfirmation("cluster.master-key-rotate", false, tenant, cmd)
+}
+
+func (a *app) rotateMasterKey(ctx context.Context, req wire.RotateMasterKeyRequest, wait time.Duration) error {
+	started, err := call(ctx, a, withArg((*client.Client).RotateMasterKey, req))
+	if err != nil {
+		return err
+	}
+
+	if req.RotateKeys && started.CertifiedCount > 0 {
+		a.note("%d certified key version(s) will keep signing until they are withdrawn: %s", started.CertifiedCount,
+			cellText(started.CertifiedVersions))
+	}
+	if started.StoppingCount > 0 {
+		a.note("%d key version(s) will stop signing for PKCS#11 and native API clients: %s", started.StoppingCount,
+			cellText(started.StoppingVersions))
+	}
+
+	keys, err := a.awaitMasterKey(ctx, started, wait)
+	if err != nil {
+		return err
+	}
+	if req.Tenant != "" { // later responses cover all tenants
+		keys.CertifiedVersions, keys.CertifiedCount = started.CertifiedVersions, started.CertifiedCount
+	}
+	keys.StoppingVersions = started.StoppingVersions
+	keys.StoppingCount = started.StoppingCount
+
+	if slices.ContainsFunc(keys.Generations, func(m wire.MasterKey) bool { return m.AwaitsOperator }) {
+		a.warn([]string{"the new master key is not active yet"})
+	}
+	return a.print(keys, masterKeysView(keys))
+}
+
+func (a *app) approveRotation(cmd *cobra.Command, r *wire.ClusterRequest) error {
+	if r.Rotation == nil {
+		return errors.New("the options of this rotation are missing; run the requester's command")
+	}
+	return a.rotateMasterKey(cmd.Context(), *r.Rotation, masterKeyWait)
 }
 
 func (a *app) cancelRotationCommand() *cobra.Command {
@@ -143,7 +160,9 @@ backup from after the rotation, and the new master key on every node, standby an
 custodian copy. By confirming it, you state that your off-site copy has the new master key.
 
 Retiring a deleted tenant's master key names the retained backups that still hold the
-tenant's keys or secrets, and those that could not be read. It proceeds regardless.
+tenant's keys or secrets, the deleted backups that a bucket keeps as noncurrent versions,
+and whatever could not be read. The key is deleted regardless, but shredding is not
+complete while any of them remains. Repeat the command to check again.
 
 A cluster restored from a backup inherits master keys from the original cluster. To delete
 an inherited key, add --delete-inherited.
@@ -213,7 +232,7 @@ var (
 	errRotationCanceled = errors.New("the rotation was canceled")
 )
 
-// awaitMasterKey polls until the newest master key is active or wait has elapsed.
+// awaitMasterKey polls until the newest master key is active or waits for an operator, or until wait has elapsed.
 func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait time.Duration) (wire.MasterKeys, error) {
 	until := time.Now().Add(wait)
 	told := ""
@@ -225,7 +244,7 @@ func (a *app) awaitMasterKey(ctx context.Context, keys wire.MasterKeys, wait tim
 		i := slices.IndexFunc(keys.Generations, func(m wire.MasterKey) bool {
 			return m.Generation == started.Generation && m.BeganAt == started.BeganAt
 		})
-		if i >= 0 && keys.Generations[i].ActiveAt != "" {
+		if i >= 0 && (keys.Generations[i].ActiveAt != "" || keys.Generations[i].AwaitsOperator) {
 			return keys, nil
 		}
 		if i < 0 || keys.Generations[i].RetiredAt != "" {

@@ -81,8 +81,13 @@ reachable. hsm.so_pin_file must point to the HSM's security officer PIN. An HSM 
 trusted wrapping needs no such PIN, but accepts only a CEREMONY that was created with
 'cryptoserved custodians new --from BACKUP'.
 
-Shares from an earlier ceremony can still recover the backups taken while that ceremony
-was in effect, but not later backups.`,
+If the cluster already has custodians, the command also rotates the cluster's master key,
+so that the earlier shares open no later backup. If the rotation cannot finish, the command
+warns, and the status reports old-shares-valid until the key is rotated.
+
+The earlier shares still open earlier backups. Those yield the keys and secrets of that
+time, including the tenants' own master keys. No data key or tenant's master key is rotated,
+so if the shares may be exposed, continue with runbooks/removed-node.md.`,
 		Example: "  cryptoserved custodians set --config /etc/cryptoserve/config.yaml /media/usb/ceremony.pem",
 		Args:    exactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -486,6 +486,22 @@ groups:
           summary: "A master key rotation is stalled"
           description: "The previous master key is still active."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoservemasterkeyrotationstalled
+      - alert: CryptoServeMasterKeyRotationWaiting
+        expr: cryptoserve_finding{code="master-key-rotation-waiting"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A new master key waits for an operator"
+          description: "The previous master key is still active. Run 'cryptoserve cluster master-key'."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoservemasterkeyrotationwaiting
+      - alert: CryptoServeOldSharesValid
+        expr: cryptoserve_finding{code="old-shares-valid"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replaced custodian shares still open new backups"
+          description: "The master key has not been rotated since the custodians were changed."
+          runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveoldsharesvalid
       - alert: CryptoServeConfigurationNotTaken
         expr: cryptoserve_finding{code="configuration-not-taken"} == 1
         for: 5m

@@ -21,6 +21,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="standby-disconnected"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="standby-keys-missing"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-stalled"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-waiting"}', values: '1x15'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="old-shares-valid"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '1x15'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="failure-tolerance-reduced"}', values: '1x15'}
@@ -90,6 +92,8 @@ tests:
           - {labels: '{alertname="CryptoServeStandbyDisconnected"}', value: 1}
           - {labels: '{alertname="CryptoServeStandbyKeysMissing"}', value: 1}
           - {labels: '{alertname="CryptoServeMasterKeyRotationStalled"}', value: 1}
+          - {labels: '{alertname="CryptoServeMasterKeyRotationWaiting"}', value: 1}
+          - {labels: '{alertname="CryptoServeOldSharesValid"}', value: 1}
           - {labels: '{alertname="CryptoServeNoMajority"}', value: 1}
           - {labels: '{alertname="CryptoServeOneMoreFailureStopsWrites"}', value: 1}
           - {labels: '{alertname="CryptoServeFailureToleranceReduced"}', value: 1}
@@ -170,6 +174,8 @@ tests:
       - {series: 'cryptoserve_finding{job="cryptoserve", code="standby-disconnected"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="standby-keys-missing"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-stalled"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="master-key-rotation-waiting"}', values: '0x60'}
+      - {series: 'cryptoserve_finding{job="cryptoserve", code="old-shares-valid"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-majority"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="no-spare-node"}', values: '0x60'}
       - {series: 'cryptoserve_finding{job="cryptoserve", code="failure-tolerance-reduced"}', values: '0x60'}

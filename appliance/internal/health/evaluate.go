@@ -56,6 +56,7 @@ type Conditions struct {
 	Clock        *nodes.Problem
 	MasterKey    *nodes.Problem
 	Rotation     *nodes.Problem
+	OldShares    *nodes.Problem // replaced custodian shares open new backups
 	Reload       *nodes.Problem // the last configuration reload failed
 	AuditLog     *nodes.Problem // a signed audit log was forked
 	Unsigned     *nodes.Problem // an audit log is no longer being signed
@@ -132,6 +133,7 @@ func Evaluate(
 	r.addFinding(c.Certificates)
 	r.addFinding(c.MasterKey)
 	r.addFinding(c.Rotation)
+	r.addFinding(c.OldShares)
 	r.addFinding(c.Reload)
 	r.addFinding(c.AuditLog)
 	r.addFinding(c.Unsigned)

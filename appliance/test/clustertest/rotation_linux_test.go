@@ -50,7 +50,7 @@ func TestMasterKeyRotatesUnderLoad(t *testing.T) {
 func (r *rollingChange) rotateMasterKey(next uint32, tenant string) {
 	r.Helper()
 	const path = "/api/v1/cluster/master-keys"
-	in := wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: tenant}
+	in := wire.RotateMasterKeyRequest{RotateKeys: true, Tenant: tenant, Force: true}
 	r.retry("rotate the master key", func() (string, bool) {
 		reply := r.send(r.Context(), r.nodes[1], http.MethodPost, path, r.Admin, in)
 		if reply.Status != http.StatusOK && !bytes.Contains(reply.Body, []byte("stale-replica")) { // after any other error, the rotation may have started

@@ -162,7 +162,7 @@ func (r *rollingChange) mixedWrites(upgraded *Node) {
 			"rehearse_minutes": 0, "revision": 0,
 		}},
 		{http.MethodPost, "backups", map[string]any{"target": "local"}},
-		{http.MethodPost, "cluster/master-keys", map[string]any{"rotate_keys": true}},
+		{http.MethodPost, "cluster/master-keys", map[string]any{"rotate_keys": true, "force": true}},
 	} {
 		r.retry(w.method+" "+w.path, func() (string, bool) {
 			reply := r.send(ctx, upgraded, w.method, "/api/v1/"+w.path, r.Admin, w.body)

@@ -13,7 +13,7 @@ import (
 func allHSMsLost(s *site) *outcome {
 	ceremony, safe := filepath.Join(s.dir, "ceremony"), filepath.Join(s.dir, "safe")
 	s.addRescuer()
-	s.mustRun("cryptoserve cluster rotate-master-key --rotate-keys") // custodians get every master key
+	s.mustRun("cryptoserve cluster rotate-master-key --rotate-keys --force") // custodians get every master key
 	paper := func(number int) string {
 		text, err := os.ReadFile(filepath.Join(ceremony, fmt.Sprintf("share-%d.txt", number)))
 		if err != nil {

@@ -23,7 +23,7 @@ func TestOldSharesOpenNothingNew(t *testing.T) {
 	node := s.hosts[0]
 	s.placeholders["TENANT"], s.placeholders["CA"] = "default", filepath.Join(s.dir, "both-ca.pem")
 
-	s.mustRun("cryptoserve cluster rotate-master-key --tenant TENANT")
+	s.mustRun("cryptoserve cluster rotate-master-key --tenant TENANT --force")
 	exposed := s.issueShares(node, "exposed")
 	s.encryptSamples("before") // also moves one context from the cluster's master key to the tenant's
 	earlier, old := s.backup(), len(s.samples)

@@ -142,7 +142,7 @@ func (s *hsmSite) importKey() error {
 }
 
 func (s *hsmSite) rotateMasterKey() error {
-	return s.attempt("cryptoserve cluster rotate-master-key --yes", "cryptoserve context rotate general")
+	return s.attempt("cryptoserve cluster rotate-master-key --force --yes", "cryptoserve context rotate general")
 }
 
 func (s *hsmSite) join(device hsm.Config, method string) (err error) {

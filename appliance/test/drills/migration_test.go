@@ -85,7 +85,7 @@ func migratePilot(s *site, newHSM newHSMFunc) *outcome {
 	s.placeholders["DIR"], s.placeholders["TOKEN"] = s.dir, s.appToken()
 	s.createHSMKey("ec", "ECDSA-P256")
 	s.createHSMKey("hmac", "HMAC-SHA256")
-	s.mustRun("cryptoserve cluster rotate-master-key && cryptoserve cluster rotate-ca")
+	s.mustRun("cryptoserve cluster rotate-master-key --force && cryptoserve cluster rotate-ca")
 	s.createHSMKey("rsa", "RSA-PSS-2048")
 	s.mustRun("cd DIR && echo message > message && cryptoserve mac --token-file TOKEN --key hmac message -o mac")
 	s.mustRun(`cd DIR && echo upstream master key > master && echo upstream salt > salt &&

@@ -40,7 +40,7 @@ func (w *world) newRotation(owner string, rotateKeys bool) rotation {
 	if rotateKeys {
 		w.model.expectKeyRotation(owner)
 	}
-	request := wire.RotateMasterKeyRequest{Tenant: owner, RotateKeys: rotateKeys}
+	request := wire.RotateMasterKeyRequest{Tenant: owner, RotateKeys: rotateKeys, Force: true}
 	return rotation{request, newest(w.masterKeys()).Generation, w.hsmObjects(w.members...)}
 }
 

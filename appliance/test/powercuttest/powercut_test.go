@@ -194,7 +194,7 @@ func (s *site) cutRotation(stage int) (inside bool) {
 	must(s.t, err)
 
 	token := s.glob("node/token/tokens/*")[0]
-	s.cutDuring("cryptoserve cluster rotate-master-key --yes", token, 1+stage)
+	s.cutDuring("cryptoserve cluster rotate-master-key --force --yes", token, 1+stage)
 
 	eventually(s.t, func() error {
 		after, err := s.owner.MasterKeys(s.t.Context())

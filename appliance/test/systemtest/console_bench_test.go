@@ -36,6 +36,7 @@ var unrenderedPages = map[string]string{
 	"/console/do/approve-restore/{target...}":          "a pending request",
 	"/console/do/approve-retirement/{target...}":       "a pending request",
 	"/console/do/approve-dismissal/{target...}":        "a pending request",
+	"/console/do/approve-rotation/{target...}":         "a pending request",
 	"/console/do/approve-retention/{target...}":        "a pending request",
 	"/console/do/approve-approvers/{target...}":        "a pending request",
 	"/console/do/approve-certificate/{target...}":      "a pending request",

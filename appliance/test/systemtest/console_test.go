@@ -553,7 +553,7 @@ func TestConsoleFormDefaults(t *testing.T) {
 		{"test-policy/", "context", "invoices"},
 		{"replay-policy/", "expression", "true"},
 		{"rotate-ca/"},
-		{"rotate-master-key/"},
+		{"rotate-master-key/", "force", "on"},
 		{"backup-schedule/"}, // last, because it can start a backup
 	} {
 		if _, rejection := b.submit("/console/do/"+c[0], c[1:]...); rejection != "" {

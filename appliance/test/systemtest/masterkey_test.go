@@ -32,6 +32,7 @@ func poll(t *testing.T, what string, done func() bool) {
 // rotateMasterKey rotates a master key and returns the new generation once it is active.
 func rotateMasterKey(t *testing.T, c *caller, req wire.RotateMasterKeyRequest) (newest wire.MasterKey) {
 	t.Helper()
+	req.Force = true // the tests keep no off-site copy
 	requestOK[wire.MasterKeys](c, "POST", masterKeysPath, req)
 	poll(t, "the new master key", func() bool {
 		list := requestOK[wire.MasterKeys](c, "GET", masterKeysPath, nil).Generations

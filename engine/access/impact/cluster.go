@@ -206,24 +206,6 @@ func restartEffects(f *Facts, m *entity.Member) []Effect {
 	}
 }
 
-// planRotateMasterKey takes a tenant as its target, or "" for the cluster's master key.
-func planRotateMasterKey(f *Facts, tenant string) (*Plan, error) {
-	effects := []Effect{effect("Every node keeps serving. New key versions use the new master key once all nodes have " +
-		"it. The previous master key is kept for existing data.")}
-	kept := versionListEffects(f.CertifiedVersions, tenant,
-		"Even if their keys are rotated too, certified versions keep signing until an administrator withdraws them.")
-	stopped := versionListEffects(f.StoppingVersions, tenant,
-		"If their keys are rotated too, versions that are not certified stop signing for PKCS#11 and native API clients.")
-
-	lookups := versionListEffects(f.LookupVersions, tenant,
-		"Only if you also rotate the keys, HMACs and convergent ciphertexts change, so lookups that select no version miss.")
-	for i := range lookups {
-		lookups[i].Fact = "" // see lookupEffects
-	}
-
-	return newPlan("the master key", slices.Concat(effects, kept, stopped, lookups)...), nil
-}
-
 // versionListEffects applies a sentence to the key versions that a function, which may be nil, names in a tenant.
 func versionListEffects(list func(tenant string) []string, tenant, sentence string) []Effect {
 	if list == nil {

@@ -54,8 +54,8 @@ type Facts struct {
 	RetirementObstacle func(generation uint32) string
 	// Reseal describes the reseal of a master key generation's data keys.
 	Reseal func(generation uint32) *Reseal
-	// LookupVersions names the versions that serve lookups and would be rotated with a master key. It may be nil.
-	LookupVersions func(tenant string) []string
+	// Rotation describes the pending master key rotation. It may be nil.
+	Rotation func() Rotation
 	// AwaitsKeyChoice reports whether a backup is held only for an open key choice. It may be nil.
 	AwaitsKeyChoice func(backup string) bool
 

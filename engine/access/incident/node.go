@@ -45,8 +45,8 @@ func Node(cluster Cluster, state credential.State, m *entity.Member, now int64) 
 			"the shares before you rotate, because they receive the new master keys; see runbooks/removed-node.md", ""),
 		textItem("rotate the master key, which the node's HSM holds, along with all contexts and named keys; "+
 			"first prepare the clients that look up rows by HMACs or convergent ciphertexts, because those change",
-			"cryptoserve cluster rotate-master-key --rotate-keys"),
-		listItem("also rotate the master keys of these tenants", owners, "cryptoserve cluster rotate-master-key --tenant TENANT --rotate-keys"),
+			"cryptoserve cluster rotate-master-key --rotate-keys --force"),
+		listItem("also rotate the master keys of these tenants", owners, "cryptoserve cluster rotate-master-key --tenant TENANT --rotate-keys --force"),
 		textItem("wait until the new master keys are active and the keys are rotated, because the node's HSM can decrypt "+
 			"any data, key or secret that is stored before then", "cryptoserve cluster master-key"),
 		textItem("have every user who logged in through the node change their password, and log in again yourself", "cryptoserve passwd"),

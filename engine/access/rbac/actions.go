@@ -273,7 +273,7 @@ var (
 
 // Master keys and the cluster CA.
 var (
-	RotateMasterKey = define("cluster.master-key-rotate", operator, mutating, ConfirmPlan, EventUpdate)
+	RotateMasterKey = define("cluster.master-key-rotate", operator|appliance, mutating, ConfirmPlan, EventUpdate)
 	CancelRotation  = define("cluster.master-key-cancel", operator, mutating, NoConfirm, EventUpdate)
 	RetireMasterKey = define("cluster.master-key-retire", operator, mutating, ConfirmName, EventUpdate)
 	WaiveStandbys   = define("cluster.master-key-waive", operator, mutating, ConfirmPlan, EventUpdate)

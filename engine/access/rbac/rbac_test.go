@@ -73,7 +73,7 @@ func TestAppliance(t *testing.T) {
 	may := []Action{
 		CreateCluster, CreateTenant, CreateContext, CreateApplication, CreateUser, IssueToken, RotateContext, RotateKey, PurgeTenant,
 		ShredVersion, MergeUsage, CreatePolicy, UpdateMember, CreateBackup, RehearseBackup, RecoverAccess,
-		SetCustodians, InviteMember, AddClientKey, IssueOpaqueToken, EnrollKMIPClient, RenewKMIPClient,
+		SetCustodians, RotateMasterKey, InviteMember, AddClientKey, IssueOpaqueToken, EnrollKMIPClient, RenewKMIPClient,
 		MoveMasterKey, ActivateMasterKey, PurgeHSMKeys, CreateSecretStore, ShredSecrets, ExpireKMIPLocks,
 		MarkDeparted, MarkReturned, EndOverlap, ChangeDualControl, FinalizeVersion,
 	}

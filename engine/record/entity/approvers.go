@@ -60,7 +60,7 @@ func (c *ApproverChange) ID() string {
 
 // Consent is one operator's consent to a request that awaits a second approver. It is valid for a day.
 type Consent struct {
-	// Request is the ID of a join, a settings request or an ApproverChange.
+	// Request is the ID of a join, a settings request or an ApproverChange, or an ID that spells out another request.
 	Request string `cbor:"1,keyasint"`
 	By      string `cbor:"2,keyasint"`
 	At      int64  `cbor:"3,keyasint"`

@@ -25,7 +25,20 @@ type Custodians struct {
 	// Keys holds each master key generation, wrapped under PublicKey.
 	Keys []CustodianKeys `cbor:"8,keyasint,omitempty"`
 	// ChangedAt is when an operator installed the ceremony in an existing cluster, or 0. A ceremony file cannot set it.
+	// It is negated if the cluster had no custodians before, which every protocol version can store. Release 1.6.0 did not
+	// negate it, so all of its changes count as replacements. Read it with InstalledAt or ReplacedAt.
 	ChangedAt int64 `cbor:"9,keyasint,omitempty" since:"8"`
+}
+
+// InstalledAt returns when an operator installed the ceremony in an existing cluster, or 0.
+func (c *Custodians) InstalledAt() int64 { return max(c.ChangedAt, -c.ChangedAt) }
+
+// ReplacedAt returns when the ceremony replaced an earlier one, or 0. The receiver may be nil.
+func (c *Custodians) ReplacedAt() int64 {
+	if c == nil {
+		return 0
+	}
+	return max(c.ChangedAt, 0)
 }
 
 // CustodianKeys is one generation of the master key and wrapping keys, identified by its key check values.

@@ -9,11 +9,7 @@ import (
 
 // A lookup is a request for an HMAC or convergent ciphertext that names no key version. Clients find rows by the result.
 
-// LookupWarning describes the effect of rotating a key for which ServesLookups is true.
-const LookupWarning = "a rotation changes HMACs and convergent ciphertexts, so lookups that select no key version miss " +
-	"the stored rows without an error; see operate/key-rotation.md#keys-that-serve-lookups"
-
-// LookupRecords is the part of a tenant's state that ServesLookups reads.
+// LookupRecords is the part of a tenant's state that IsConvergent and LastLookup read.
 type LookupRecords interface {
 	Context(name string) *Context
 	Usage(keyID string) *keys.Usage
@@ -45,19 +41,4 @@ func LastLookup(tenant LookupRecords, v *keys.Version) int64 {
 		return 0
 	}
 	return usage.WithLookups(IsConvergent(tenant, v)).LastLookup
-}
-
-// ServesLookups reports whether clients may find rows by the outputs of a version, which may be nil: it is convergent,
-// or has computed a MAC. unflushed returns the usage that this node has not committed yet.
-func ServesLookups(tenant LookupRecords, v *keys.Version, unflushed func(keyID string) keys.Usage) bool {
-	if v == nil {
-		return false
-	}
-	if c := tenant.Context(v.Context); v.TransitFormat && c != nil && c.Convergent() {
-		return true
-	}
-
-	usage := tenant.Usage(v.ID)
-	recorded := usage != nil && usage.MACs
-	return recorded || unflushed(v.ID).MACs
 }

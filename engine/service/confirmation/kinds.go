@@ -49,6 +49,7 @@ var kinds = []kind{
 	{KindRestore, rbac.ListBackups, rbac.RestoreBackup, (*Service).openRestores, nil},
 	{KindRetirement, rbac.ReadMasterKeys, rbac.RetireMasterKey, (*Service).openRetirements, nil},
 	{KindReseal, rbac.ReadMasterKeys, rbac.RetireMasterKey, (*Service).openReseals, nil},
+	{KindRotation, rbac.ReadMasterKeys, rbac.RotateMasterKey, (*Service).openRotations, nil},
 	{KindDismissal, rbac.ListBackups, rbac.DismissBackup, (*Service).openDismissals, nil},
 	{KindRetention, rbac.ListBackups, rbac.SetBackupSchedule, (*Service).openRetentionChanges, nil},
 	{KindApprovers, rbac.ReadCluster, rbac.ChangeDualControl, (*Service).openApproverChanges, nil},

@@ -142,7 +142,7 @@ func (s *Service) computePlan(
 		Reseal: func(generation uint32) *impact.Reseal {
 			return s.masterKeys.PreviewReseal(ctx, generation, callers)
 		},
-		LookupVersions: func(tenant string) []string { return s.base.LookupVersions(c, tenant, s.keyring.UnflushedUsage) },
+		Rotation: s.masterKeys.PreviewRotation,
 		NamesakeWarning: func(in *entity.Context, k *keys.NamedKey) string {
 			return keyref.TransitKey{Context: in, NamedKey: k}.NamesakeWarning(tenant)
 		},

@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/masterkeys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -27,6 +28,8 @@ type Request struct {
 	Abandon bool
 	// Schedule is what the approver of weaker backup retention must repeat.
 	Schedule *entity.BackupSchedule
+	// Rotation is what the approver of a master key rotation must repeat.
+	Rotation *masterkeys.RotationRequest
 	// Node and Digest are what the approver of a certificate must repeat.
 	Node, Digest string
 	// ResourceName is the Resource of a change of the approvers, with the names that the reader may see in place of IDs.

@@ -1,6 +1,7 @@
 package masterkeys
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
@@ -17,30 +18,42 @@ const opCustodians = "engine.custodians"
 
 // SetCustodians replaces the key custodians, who hold shares of the recovery key from a key ceremony. The HSM wraps the
 // cluster's keys under that recovery key, and every later backup includes the wrapped keys. Only the appliance itself
-// calls SetCustodians, on behalf of an operator on a node's host. The status reports the change.
+// calls SetCustodians, on behalf of an operator on a node's host. The status reports the change. Earlier shares stay valid
+// until RevokeOldShares or an operator has rotated the master key.
 func (s *Service) SetCustodians(ctx context.Context, c *usecase.Call, in *entity.Custodians) (*entity.Custodians, error) {
-	return s.setCustodians(ctx, c, in, s.now().UnixMilli())
+	return s.setCustodians(ctx, c, in, false)
 }
 
 // SetInitialCustodians is like SetCustodians for initial setup, which is not reported as a change.
 func (s *Service) SetInitialCustodians(ctx context.Context, c *usecase.Call, in *entity.Custodians) (*entity.Custodians, error) {
-	return s.setCustodians(ctx, c, in, 0)
+	return s.setCustodians(ctx, c, in, true)
 }
 
-func (s *Service) setCustodians(
-	ctx context.Context, c *usecase.Call, in *entity.Custodians, changedAt int64,
-) (*entity.Custodians, error) {
+func (s *Service) setCustodians(ctx context.Context, c *usecase.Call, in *entity.Custodians, setup bool) (*entity.Custodians, error) {
 	next := *in
-	next.ChangedAt = changedAt
 	r := c.Begin(rbac.SetCustodians)
 	r.Resource = in.ID
 	err := s.base.ChangeAs(ctx, c, &r, rbac.SetCustodians, func(*entity.User) (command.Command, error) {
 		if err := in.Validate(); err != nil {
 			return nil, fault.New(fault.Malformed, opCustodians, err.Error())
 		}
+
+		view := s.store.View()
+		current := view.Custodians()
 		var before string
-		if now := s.store.View().Custodians(); now != nil {
-			before = now.ID
+		if current != nil {
+			before = current.ID
+		}
+
+		switch {
+		case setup:
+			next.ChangedAt = 0
+		case current == nil:
+			next.ChangedAt = -s.now().UnixMilli()
+		case current.ID == in.ID && bytes.Equal(current.PublicKey, in.PublicKey):
+			next.ChangedAt = current.ChangedAt // the same shares
+		default:
+			next.ChangedAt = s.replacementTime(view)
 		}
 
 		var err error

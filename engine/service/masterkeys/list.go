@@ -25,7 +25,7 @@ type MasterKeys struct {
 	Certified []string
 	// Stopping names those that stop signing. Only a rotation with RotateKeys sets it.
 	Stopping []string
-	// Warnings describes side effects of a rotation or a retirement.
+	// Warnings names the backups that are still affected by a retirement.
 	Warnings []string
 }
 
@@ -50,6 +50,10 @@ type MasterKeyInfo struct {
 	Removed []string
 	// AwaitedStandbys names the standbys that must receive this generation before existing keys move to it.
 	AwaitedStandbys []string
+	// RotateKeys is set while the generation is pending, if its activation also rotates the keys.
+	RotateKeys bool
+	// OperatorStep describes the operator action that a pending generation waits for, if any.
+	OperatorStep string
 }
 
 // MasterNeed counts the records of one kind that depend on a master key generation.
@@ -115,6 +119,12 @@ func (s *Service) masterKeys(ctx context.Context) *MasterKeys {
 				info.TenantName = t.Name
 			}
 		}
+		if m != first && m.Pending() {
+			info.RotateKeys = m.RotateKeys
+			if wait := s.activationWait(view, m, info.TenantName, s.awaitsForcing(view, m)); wait != nil {
+				info.OperatorStep = wait.String()
+			}
+		}
 		for _, member := range view.Members() {
 			name := nodes.MemberName(member, member.ID)
 			if member.Status != entity.MemberActive {
@@ -173,7 +183,7 @@ func (k *MasterKeys) nextStep() string {
 	for i := range k.List { // report only the first match
 		if m := &k.List[i]; m.Protects && len(m.Removed) > 0 {
 			return "The HSM of removed node " + strings.Join(m.Removed, ", ") + " may still hold master key generation " +
-				fmt.Sprint(m.Generation) + ". Run '" + rotateCommand(m.TenantName) + " --rotate-keys' and the other " +
+				fmt.Sprint(m.Generation) + ". Run '" + rotateCommand(m.TenantName) + " --rotate-keys --force' and the other " +
 				"steps in runbooks/removed-node.md."
 		}
 	}
@@ -212,6 +222,8 @@ func (m *MasterKeyInfo) nextStep() string {
 		return "The new master key is being activated. Check again shortly."
 	case len(waiting) > 0:
 		return "The new master key is being transferred to " + strings.Join(waiting, ", ") + ". Check again shortly."
+	case m.OperatorStep != "":
+		return m.OperatorStep
 	case pending:
 		return "Every required node has the new master key; waiting for the leader to activate it."
 	}

@@ -48,6 +48,7 @@ type generationProgress struct {
 	failedAt    time.Time
 	searchedAt  time.Time // when the HSM was last searched for the missing keys
 	requestedAt time.Time // when a peer's unanswered key request was first seen
+	heldBackAt  time.Time // when the loss guard last delayed the activation
 	discarded   bool
 
 	escrowWorks      bool      // EscrowStore.TryEscrow has succeeded on the generating node
@@ -79,8 +80,8 @@ func rotateCommand(tenant string) string {
 
 // ReconcileMasterKeys takes one step toward making this node's HSM match the master key generations in the replicated
 // state. It obtains missing generations, deletes retired ones and sends generations to nodes that request them. On the
-// leader, it also activates a new generation once every node holds it. It is cheap when there is nothing to do. It must
-// not be called concurrently.
+// leader, it also activates a new generation once every node holds it and the loss guard allows it. It is cheap when
+// there is nothing to do. It must not be called concurrently.
 func (s *Service) ReconcileMasterKeys(ctx context.Context) {
 	view := s.store.View()
 	list := view.MasterKeys()
@@ -113,6 +114,10 @@ func (s *Service) ReconcileMasterKeys(ctx context.Context) {
 	}
 	s.masters.steps = steps
 	s.masters.failures.Store(&failures)
+
+	if s.store.Leads() {
+		s.dropObsoleteDecisions(ctx, s.store.View())
+	}
 }
 
 // awaitsTransfer reports whether this node lacks the unretired master key generation m and another member can send it.
@@ -339,8 +344,7 @@ func (s *Service) distributeMasterKey(ctx context.Context, view usecase.View, m 
 	if missing || !leads || m.ActiveAt != 0 || custodians != nil && !custodians.Has(m) {
 		return rejected
 	}
-	activate := command.ActivateMasterKey{Generation: m.Generation, At: s.now().UnixMilli()}
-	return superseded(s.proposeStep(ctx, rbac.ActivateMasterKey, masterResource(m.Generation, m.Tenant), "", activate))
+	return s.activate(ctx, view, m, progress)
 }
 
 // shouldTakeOver reports whether this node should answer other nodes' pending requests for an active master key

@@ -21,7 +21,6 @@ import (
 	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/service/masterkeys"
 	"cryptoserve/engine/service/membership"
-	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
 )
@@ -32,15 +31,16 @@ type reportFixture struct {
 	dir string
 }
 
-func newReportFixture(t *testing.T) reportFixture {
+func newReportFixture(t *testing.T, options ...testbed.Option) reportFixture {
 	t.Helper()
 	targets, dir := testbed.NewTargets(t)
-	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) {
+	configure := func(cfg *engine.Config) {
 		cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{}
 		cfg.Backups.Archive = &testbed.Archive{Store: cfg.Store.(*testbed.SpyStore)}
 		cfg.Backups.Targets, cfg.Backups.Version = targets[:1], "1.0.0"
 		cfg.Backups.RemoteTargets = func(context.Context) []backups.BackupTarget { return nil }
-	})
+	}
+	c := testbed.NewClusterFixture(t, append([]testbed.Option{configure}, options...)...)
 	c.RotatesMasterKeys()
 	return reportFixture{c, dir}
 }
@@ -48,7 +48,7 @@ func newReportFixture(t *testing.T) reportFixture {
 // rotateFully returns the response to the rotation, after it and its background work have finished.
 func (f reportFixture) rotateFully(spec masterkeys.RotationSpec) *masterkeys.MasterKeys {
 	f.T.Helper()
-	started, err := f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), f.Operator, spec)
+	started, err := f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), testbed.Forcing(f.Operator), spec)
 	f.Check(err)
 
 	for range 2 { // generate, then activate
@@ -115,25 +115,14 @@ func TestSupersededMasterKeyIsActiveWhileItsKeysAre(t *testing.T) {
 	}
 }
 
-func TestRotationWarnsOfLookupsAndIsReported(t *testing.T) {
+func TestRotationOfTheKeysIsReported(t *testing.T) {
 	f := newReportFixture(t)
-	ctx, app := t.Context(), testbed.Subject(f.NewTransitManager("transit", "t-"))
-	for _, name := range []string{"t-index", "t-plain"} {
-		f.Check(testbed.ErrorOf(f.Engine.Transit.CreateKey(ctx, testbed.CallOf(app), transit.KeySpec{Name: name})))
-	}
-	computeHMAC := func() {
-		f.Check(testbed.ErrorOf(f.Engine.Transit.HMAC(ctx, testbed.CallOf(app), &transit.HMACRequest{Key: "t-index"})))
+	f.rotateFully(masterkeys.RotationSpec{})
+	if f.hasNotice(membership.CodeKeysRotated) {
+		t.Error("a rotation without the keys is reported")
 	}
 
-	computeHMAC()
-	if got := f.rotateFully(masterkeys.RotationSpec{}).Warnings; got != nil || f.hasNotice(membership.CodeKeysRotated) {
-		t.Errorf("a rotation without the keys warns of %q, or is reported", got)
-	}
-
-	got := strings.Join(f.rotateFully(masterkeys.RotationSpec{RotateKeys: true}).Warnings, " ")
-	if !strings.Contains(got, "t-index") || strings.Contains(got, "t-plain") {
-		t.Errorf("got %q, want a warning that names only t-index", got)
-	}
+	f.rotateFully(masterkeys.RotationSpec{RotateKeys: true})
 	if !f.hasNotice(membership.CodeKeysRotated) {
 		t.Error("the rotation of the keys is not reported")
 	}

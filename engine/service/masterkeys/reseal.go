@@ -188,8 +188,7 @@ func (s *Service) PreviewReseal(ctx context.Context, generation uint32, check bo
 
 	preview := &impact.Reseal{Keys: len(r.versions), Deterministic: r.countDeterministic()}
 	for _, m := range r.targets {
-		target := fmt.Sprintf("generation %d (check value %s)", m.Generation, nodes.FormatKCV(m.Check.Master))
-		preview.Targets = append(preview.Targets, target)
+		preview.Targets = append(preview.Targets, describeGeneration(m))
 	}
 
 	if check {

@@ -34,12 +34,17 @@ type RetirementSpec struct {
 }
 
 // RetireMasterKey makes every node delete a master key generation from its HSM. It fails while anything depends on the
-// generation. Under dual control, the first operator's call only records the request.
+// generation. Under dual control, the first operator's call only records the request. Repeating the call for a deleted
+// tenant's generation checks the backups again.
 func (s *Service) RetireMasterKey(
 	ctx context.Context, c *usecase.Call, generation uint32, in RetirementSpec,
 ) (*MasterKeys, error) {
 	if in.Reseal {
 		return s.resealDataKeys(ctx, c, generation, in)
+	}
+
+	if shredded(s.store.View(), generation) {
+		return s.recheckShredding(ctx, c, generation)
 	}
 
 	r := c.Begin(rbac.RetireMasterKey)
@@ -65,6 +70,9 @@ func (s *Service) RetireMasterKey(
 		r.Resource = masterResource(generation, m.Tenant)
 		c.Affect(m.Tenant)
 		view, at := s.store.View(), s.now().UnixMilli()
+		if m.Pending() { // its tenant was deleted, and nothing was ever encrypted under it
+			return command.CancelRotation{Generation: generation, At: at}, nil
+		}
 		var asked *entity.User
 		if id := m.RetireRequester(at, in.Abandon); id != "" {
 			if s.base.Revived(usecase.RetireValidity(m)) {
@@ -103,14 +111,14 @@ func (s *Service) RetireMasterKey(
 	if err != nil {
 		return nil, err
 	}
-
-	out := s.masterKeys(ctx)
-	out.Warnings = s.shreddingWarnings(ctx, generation)
-	return out, nil
+	return s.retirementReport(ctx, generation), nil
 }
 
 // RetirementObstacle runs the checks that no option of a retirement overrides, and returns why they fail, or "".
 func (s *Service) RetirementObstacle(c *usecase.Call, generation uint32) string {
+	if shredded(s.store.View(), generation) {
+		return "" // the request only checks the backups again
+	}
 	if _, err := s.checkRetirement(c, generation, RetirementSpec{Abandon: s.isLost(generation)}); err != nil {
 		return nodes.ErrorDetail(err)
 	}
@@ -150,6 +158,8 @@ func (s *Service) checkRetirement(c *usecase.Call, generation uint32, in Retirem
 	for _, m := range view.MasterKeys() {
 		switch {
 		case m.Generation != generation:
+		case m.Pending() && ownerDeleted(view, m) && !in.Abandon:
+			return m, nil
 		case m.Pending():
 			return conflict("the rotation to generation %d is in progress; to cancel it, run 'cryptoserve cluster "+
 				"cancel-rotation'", generation)
@@ -258,7 +268,7 @@ func (n MasterNeed) String() string {
 // was created, and on every generation that protects a key inside the backup.
 func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) error {
 	view := s.store.View()
-	if m.Tenant != "" && view.Tenant(m.Tenant).Record() == nil {
+	if ownerDeleted(view, m) {
 		return nil // a deleted tenant's key decrypts no backup, and its data is meant to be lost; see shreddingWarnings
 	}
 	conflict := func(format string, args ...any) error {

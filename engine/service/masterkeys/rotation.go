@@ -3,9 +3,9 @@ package masterkeys
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -32,71 +32,172 @@ type RotationSpec struct {
 const maxSkipped = 1000
 
 // RotateMasterKey starts a master key rotation. This node's HSM generates the new keys, and ReconcileMasterKeys
-// activates them once every node has them. If this node can already tell that the rotation would fail, RotateMasterKey
-// returns an error without starting it.
+// activates them once every node has them and the loss guard allows it. If this node can already tell that the rotation
+// would fail, RotateMasterKey returns an error without starting it.
+//
+// Repeating the call for a pending key confirms its off-site copy. A forced call, first or repeated, needs no copy.
 func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rbac.RotateMasterKey)
-	var stopping, lookups []string
-	err := s.base.ChangeAs(ctx, c, &r, rbac.RotateMasterKey, func(*entity.User) (command.Command, error) {
-		view := s.store.View()
-		if s.hsm == nil {
-			return nil, nodes.ErrClusterUnavailable
-		}
-		if err := s.backups.CheckNoUnseenWrites(); err != nil {
-			return nil, err
-		}
-		begin := command.BeginMasterKey{Maker: s.nodes.ID, RotateKeys: in.RotateKeys, At: s.now().UnixMilli()}
-		if in.Tenant != "" {
-			found := usecase.FindTenant(view, in.Tenant)
-			if found == nil {
-				return nil, usecase.ErrNoTenant
-			}
-			begin.Tenant = found.ID
-		}
-		var err error
-		if begin.Generation, err = s.planRotation(ctx, view, in.Generation); err != nil {
-			return nil, err
-		}
-		r.Resource = masterResource(begin.Generation, begin.Tenant)
-		c.Affect(begin.Tenant)
+	by, err := s.base.AuthorizeUser(c, rbac.RotateMasterKey)
+	if err != nil {
+		return nil, s.base.Finish(c, &r, err)
+	}
 
-		if in.RotateKeys {
-			stopping = s.base.StoppingVersions(c, begin.Tenant)
-			lookups = s.base.LookupVersions(c, begin.Tenant, s.keyring.UnflushedUsage)
-		}
-		return begin, s.nodes.RegisterStandalone(ctx)
-	})
+	step, err := s.planRotationStep(ctx, c, by, in)
+	if err != nil {
+		return nil, s.base.Finish(c, &r, err)
+	}
+
+	m := step.key
+	r.Resource = masterResource(m.Generation, m.Tenant)
+	c.Affect(m.Tenant)
+	if step.decision == copyConfirmed {
+		r.Cause = "copy-confirmed"
+	}
+	if err := c.RefuseRisks(s.lookupRisks(c, m)); err != nil { // before a request is stored for a second operator
+		return nil, s.base.Finish(c, &r, err)
+	}
+
+	var stopping []string
+	if m.RotateKeys {
+		stopping = s.base.StoppingVersions(c, m.Tenant)
+	}
+
+	err = s.base.AuditBeforeAndAfter(c, &r, func() error { return s.commitRotationStep(ctx, c, &r, by, step) })
 	if err != nil {
 		return nil, err
 	}
+
 	out := s.masterKeys(ctx)
 	out.Certified = s.base.CertifiedVersions(c, in.Tenant)
 	out.Stopping = stopping
-	out.Warnings = lookupWarnings(lookups)
 	return out, nil
 }
 
-// maxNamedLookups limits how many key versions lookupWarnings names.
-const maxNamedLookups = 100
+// rotationStep is what one call of RotateMasterKey does.
+type rotationStep struct {
+	key      *entity.MasterKey       // the pending key, or the one that begin creates
+	request  *RotationRequest        // set if the step is under dual control
+	begin    *command.BeginMasterKey // nil if the key is already pending
+	decision decision                // empty if there is none to store
+}
 
-// lookupWarnings returns the warning for a rotation of the named key versions, which serve lookups, or nil.
-func lookupWarnings(names []string) []string {
-	if len(names) == 0 {
+func (s *Service) planRotationStep(ctx context.Context, c *usecase.Call, by *entity.User, in RotationSpec) (*rotationStep, error) {
+	if by == nil {
+		return nil, usecase.PermissionDenied(c.Subject, rbac.RotateMasterKey, "")
+	}
+
+	view := s.store.View()
+	if in.Tenant != "" {
+		found := usecase.FindTenant(view, in.Tenant)
+		if found == nil {
+			return nil, usecase.ErrNoTenant
+		}
+		in.Tenant = found.ID
+	}
+
+	if m := pendingRotation(view); m != nil && !restartable(view, m) {
+		return s.planRepetition(view, m, in, c.Force)
+	}
+
+	begin, err := s.planBegin(ctx, view, in)
+	if err != nil {
+		return nil, err
+	}
+
+	step := &rotationStep{
+		key:   &entity.MasterKey{Generation: begin.Generation, BeganAt: begin.At, Tenant: in.Tenant, RotateKeys: in.RotateKeys},
+		begin: &begin,
+	}
+	if in.RotateKeys {
+		step.request = &RotationRequest{Tenant: in.Tenant, Generation: in.Generation, Force: c.Force}
+	}
+	if c.Force {
+		step.decision = activationForced
+	}
+	return step, nil
+}
+
+// restartable reports whether the rotation to m can never finish, so that the state machine lets another replace it.
+func restartable(view usecase.View, m *entity.MasterKey) bool {
+	return !isActive(view, m.Maker) && len(holdersOf(view, m)) == 0
+}
+
+// planRepetition plans a call for the pending master key m. It never changes the options with which m was requested.
+func (s *Service) planRepetition(view usecase.View, m *entity.MasterKey, in RotationSpec, force bool) (*rotationStep, error) {
+	sameGeneration := in.Generation == 0 || in.Generation == m.Generation
+	if in.Tenant != m.Tenant || in.RotateKeys != m.RotateKeys || !sameGeneration {
+		origin := "'" + repeatCommand(m, tenantName(view, m.Tenant)) + "'"
+		if ownerDeleted(view, m) {
+			origin = "a rotation for a deleted tenant"
+		}
+		return nil, conflictf("master key generation %d is still pending, from %s; finish that rotation first, or run "+
+			"'cryptoserve cluster cancel-rotation'", m.Generation, origin)
+	}
+	if err := s.backups.CheckNoUnseenWrites(); err != nil {
+		return nil, err
+	}
+
+	step := &rotationStep{key: m}
+	switch {
+	case force && m.RotateKeys:
+		step.decision = activationForced
+		step.request = &RotationRequest{Tenant: m.Tenant, Generation: m.Generation, Force: true}
+	case force:
+		step.decision = activationForced
+	case m.Generated() && view.Custodians() == nil:
+		step.decision = copyConfirmed
+	case !s.awaitsForcing(view, m): // otherwise the loss guard names the lookups
+		return nil, conflictf("the rotation to master key generation %d is already in progress; 'cryptoserve cluster "+
+			"master-key' shows its status", m.Generation)
+	}
+	return step, nil
+}
+
+// planBegin returns the command that starts a rotation. The tenant must be an ID.
+func (s *Service) planBegin(ctx context.Context, view usecase.View, in RotationSpec) (command.BeginMasterKey, error) {
+	begin := command.BeginMasterKey{Maker: s.nodes.ID, RotateKeys: in.RotateKeys, At: s.beginTime(view), Tenant: in.Tenant}
+	if s.hsm == nil {
+		return begin, nodes.ErrClusterUnavailable
+	}
+	if err := s.backups.CheckNoUnseenWrites(); err != nil {
+		return begin, err
+	}
+
+	var err error
+	if begin.Generation, err = s.planRotation(ctx, view, in.Generation); err != nil {
+		return begin, err
+	}
+	return begin, s.nodes.RegisterStandalone(ctx)
+}
+
+func (s *Service) commitRotationStep(
+	ctx context.Context, c *usecase.Call, r *audit.Record, by *entity.User, step *rotationStep,
+) error {
+	if step.request != nil {
+		if err := s.requireSecondOperator(ctx, c, r, by, *step.request); err != nil {
+			return err
+		}
+	}
+
+	if step.decision != "" { // first, so that a crash cannot leave a forced rotation waiting
+		consent := command.SetConsent{Request: step.decision.id(step.key), By: by.ID, At: s.now().UnixMilli()}
+		if err := s.commitAs(ctx, c, by, consent); err != nil {
+			return err
+		}
+	}
+
+	if step.begin == nil {
 		return nil
 	}
-
-	listed := strings.Join(names[:min(len(names), maxNamedLookups)], ", ")
-	if more := len(names) - maxNamedLookups; more > 0 {
-		listed += fmt.Sprintf(" and %d more", more)
-	}
-	return []string{listed + " may serve lookups: " + entity.LookupWarning}
+	return s.commitAs(ctx, c, by, *step.begin)
 }
 
 // planRotation returns the number of the new master key generation, or an error if this node cannot complete the
 // rotation.
 func (s *Service) planRotation(ctx context.Context, view usecase.View, selected uint32) (uint32, error) {
 	if m := pendingRotation(view); m != nil {
-		return m.Generation, nil // the state machine decides whether the rotation may restart
+		return m.Generation, nil // a restarted rotation keeps its number
 	}
 	if view.Custodians() != nil && s.escrow() == nil {
 		if err := s.hsm.CanWrapMasterKey(); err != nil {

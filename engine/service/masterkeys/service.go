@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"time"
 
-	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
@@ -16,7 +15,6 @@ import (
 // Keyring is the part of keyring.Service that the service uses.
 type Keyring interface {
 	CustodianProof(ctx context.Context, generation uint32, wrapped ...[]byte) ([]byte, error)
-	UnflushedUsage(keyID string) keys.Usage
 }
 
 // Deps holds the parts of the engine that the service uses. All are required.
@@ -46,8 +44,12 @@ type Service struct {
 
 // New returns a Service.
 func New(base *usecase.Base, d Deps) *Service {
-	return &Service{
+	s := &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, backups: d.Backups, nodes: d.Nodes, keyring: d.Keyring,
 		exporter: d.Exporter, hsm: d.HSM,
 	}
+
+	usecase.GuardLoss(base, s.beginRisks)
+	usecase.GuardLoss(base, s.activationRisks)
+	return s
 }

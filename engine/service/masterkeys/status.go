@@ -13,6 +13,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
+// CodeRotationWaiting is the finding for a pending master key that waits for an operator.
+const CodeRotationWaiting = "master-key-rotation-waiting"
+
 const (
 	// rotationNodeWait is how long a master key rotation waits for an unreachable node before it is reported as stalled.
 	rotationNodeWait = 30 * time.Second
@@ -29,7 +32,7 @@ func lostAdvice(generation uint32, protects bool, tenant string) string {
 	advice := "Restore the key from an HSM backup; the nodes find it automatically. If no copy exists, "
 	if protects {
 		advice = "Do not restart any node: cached keys and the data directory may depend on this key. " + advice +
-			"run '" + rotateCommand(tenant) + " --rotate-keys', which also changes HMACs and convergent ciphertexts, then "
+			"run '" + rotateCommand(tenant) + " --rotate-keys --force', which also changes HMACs and convergent ciphertexts, then "
 	}
 	return advice + fmt.Sprintf("run 'cryptoserve cluster retire-master-key %d --abandon --yes'.", generation)
 }
@@ -104,11 +107,12 @@ func pendingRotation(view usecase.View) *entity.MasterKey {
 	return nil
 }
 
-// rotationStall records why other nodes are blocking a rotation.
+// rotationStall records the causes of a blocked rotation that are too expensive to find for each status request.
 type rotationStall struct {
 	generation uint32
 	beganAt    int64
 	causes     []string
+	lookups    bool // see awaitsForcing
 }
 
 // WatchRotation asks the other members why the current rotation has not finished and stores the result for
@@ -116,11 +120,17 @@ type rotationStall struct {
 func (s *Service) WatchRotation(ctx context.Context) {
 	view := s.store.View()
 	m := pendingRotation(view)
-	if m == nil || s.nodes.Info == nil {
+	if m == nil {
 		return
 	}
+
+	stall := &rotationStall{generation: m.Generation, beganAt: m.BeganAt, lookups: s.awaitsForcing(view, m)}
+	defer s.masters.stall.Store(stall)
+	if s.nodes.Info == nil {
+		return
+	}
+
 	facts, age := s.nodes.Info(ctx), s.now().Sub(time.UnixMilli(m.BeganAt)).Abs()
-	stall := &rotationStall{generation: m.Generation, beganAt: m.BeganAt}
 	for _, member := range view.Members() {
 		if !member.Primary() || member.ID == s.nodes.ID {
 			continue
@@ -133,11 +143,10 @@ func (s *Service) WatchRotation(ctx context.Context) {
 			stall.causes = append(stall.causes, name+": the node is unreachable")
 		}
 	}
-	s.masters.stall.Store(stall)
 }
 
-// StalledRotation returns a problem that names each node blocking a rotation and the cause, or nil if no rotation is
-// stalled. It does not contact the HSM or other nodes.
+// StalledRotation returns a problem that names each node blocking a rotation and the cause, or else the operator action
+// that the rotation waits for. It returns nil if no rotation is blocked. It does not contact the HSM or other nodes.
 func (s *Service) StalledRotation() *nodes.Problem {
 	view := s.store.View()
 	m := pendingRotation(view)
@@ -148,13 +157,20 @@ func (s *Service) StalledRotation() *nodes.Problem {
 	if own := s.masters.failures.Load(); own != nil && (*own)[m.Generation] != "" {
 		causes = append(causes, nodes.MemberName(view.Member(s.nodes.ID), s.nodes.ID)+": "+(*own)[m.Generation])
 	}
+
+	lookups := false
 	if stall := s.masters.stall.Load(); stall != nil && stall.generation == m.Generation && stall.beganAt == m.BeganAt {
 		causes = append(causes, stall.causes...)
+		lookups = stall.lookups
 	}
+
+	wait := s.activationWait(view, m, "TENANT", lookups) // the status is public, so it must not name the tenant
 	switch {
 	case len(causes) > 0:
 	case m.Generated() && len(holdersOf(view, m)) == 0:
 		causes = []string{"No node has the new key anymore"}
+	case wait != nil:
+		return wait
 	case s.now().Sub(time.UnixMilli(m.BeganAt)).Abs() > rotationWait:
 		causes = []string{"No node reports an error; 'cryptoserve cluster master-key' shows which nodes lack the key"}
 	default:

@@ -37,7 +37,7 @@ func (s *Service) DualControlStatus(visible func(tenant string) bool) *DualContr
 	p := nodes.DualControl(s.store.View(), s.now().UnixMilli())
 	status := &DualControlStatus{
 		Mode: "off", Approvers: userNames(p.Approvers(), visible), ActingAlone: userNames(p.ActingAlone(), visible),
-		NotCovered: []string{"rotating a master key, even with --rotate-keys", "changing the custodians on a node's host"},
+		NotCovered: []string{"rotating a master key without --rotate-keys", "changing the custodians on a node's host"},
 	}
 	switch {
 	case p.Recorded():

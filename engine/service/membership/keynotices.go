@@ -9,8 +9,8 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// Codes of the notices about key operations that dual control does not cover. They cannot be accepted, so that the
-// operator who caused one cannot hide it from the others.
+// Codes of the notices about key operations that affect every tenant. They cannot be accepted, so that the operator who
+// caused one cannot hide it from the others.
 const (
 	CodeKeysRotated       = "keys-rotated"
 	CodeCustodiansChanged = "custodians-changed"
@@ -45,11 +45,11 @@ func keyNotices(view usecase.View, now int64) (list []nodes.Notice) {
 				"This notice ends after seven days.",
 		})
 	}
-	if c := view.Custodians(); c != nil && recent(c.ChangedAt) {
+	if c := view.Custodians(); c != nil && recent(c.InstalledAt()) {
 		list = append(list, nodes.Notice{
 			Code: CodeCustodiansChanged,
 			Detail: fmt.Sprintf("The custodians were changed on a node's host at %s. The shares of ceremony %s can "+
-				"recover the master keys.", nodes.FormatMillis(c.ChangedAt), c.ID),
+				"recover the master keys.", nodes.FormatMillis(c.InstalledAt()), c.ID),
 			NextStep: "Verify that your custodians hold this ceremony's shares. If they do not, or earlier shares are " +
 				"exposed, follow runbooks/removed-node.md. This notice ends after seven days.",
 		})

@@ -146,7 +146,7 @@ func (s *bench) scaleRotation(b *testing.B, records int) {
 	traffic := encryptLoad(b, n.server, goalSize)
 	var rounds []slice
 	began := time.Now()
-	fatalIf(b, n.call(n.owner, masterKeysPath, object{"rotate_keys": true}, nil))
+	fatalIf(b, n.call(n.owner, masterKeysPath, object{"rotate_keys": true, "force": true}, nil))
 	for left := records; left > 0; {
 		if time.Since(began) > rotationTimeout {
 			b.Fatalf("%d of %d keys were not rotated within %v", left, records, rotationTimeout)

@@ -75,7 +75,7 @@ func (s *bench) rotatedNode(b *testing.B, records int) *scaleNode {
 	n := s.seededNode(b, p).start(b)
 	n.verifySeed(b, p)
 
-	fatalIf(b, n.call(n.owner, masterKeysPath, object{}, nil))
+	fatalIf(b, n.call(n.owner, masterKeysPath, object{"force": true}, nil))
 	eventually(b, func() error {
 		if active := n.masterKeys(b).Active; active != 2 {
 			return fmt.Errorf("active generation %d", active)

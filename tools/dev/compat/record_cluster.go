@@ -83,6 +83,9 @@ func (m *populator) joinVoter(n StoredNode, voters float64) *daemonProcess {
 func (m *populator) populateCluster(first StoredNode, second, third *daemonProcess) {
 	m.encryptUnderActiveVersions()
 	m.command("cluster", "rotate-master-key", "--wait", "10m")
+	if m.do("owner", http.MethodGet, masterKeysPath, nil)["active"] == float64(1) { // from 2.0 on
+		m.command("cluster", "rotate-master-key", "--wait", "10m") // confirms the off-site copy
+	}
 	m.rotateStoredKeys()
 	m.check(third.stop())
 

@@ -2695,6 +2695,7 @@ class ClusterRequest(TypedDict):
     expires_at: str
     restore: NotRequired[RequestedRestore]
     schedule: NotRequired[BackupSchedule]
+    rotation: NotRequired[RotateMasterKeyRequest]
     abandon: NotRequired[bool]
     node: NotRequired[str]
     digest: NotRequired[str]
@@ -3196,6 +3197,7 @@ class RotateCAResponse(TypedDict):
 
 class RotateMasterKeyRequest(TypedDict):
     rotate_keys: NotRequired[bool]
+    force: NotRequired[bool]
     tenant: NotRequired[str]
     generation: NotRequired[int]
 
@@ -3278,6 +3280,8 @@ class MasterKey(TypedDict):
     nodes: list[MasterKeyNode]
     removed: NotRequired[list[str]]
     awaited_standbys: NotRequired[list[str]]
+    awaits_operator: NotRequired[bool]
+    rotate_keys: NotRequired[bool]
 
 
 class MasterKeyNeed(TypedDict):

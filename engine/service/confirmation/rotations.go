@@ -1,0 +1,68 @@
+package confirmation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/masterkeys"
+	"cryptoserve/engine/usecase"
+)
+
+// KindRotation is the Request.Kind of a master key rotation that also rotates the keys.
+const KindRotation = masterkeys.RotationRequestKind
+
+func (s *Service) openRotations(view usecase.View, _ *entity.User, now int64) (list []Request) {
+	cluster := view.Cluster()
+	if cluster == nil {
+		return nil
+	}
+
+	for _, c := range cluster.Consents {
+		rotation, isRotation := masterkeys.ParseRotationRequest(c.Request)
+		if !isRotation || !c.Open(now) || !isActive(view, c.By) || rotation.Outdated(view) {
+			continue
+		}
+
+		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == c.Request }); i >= 0 {
+			list[i].approvedBy = append(list[i].approvedBy, c.By)
+			list[i].ExpiresAt = c.Expiry()
+			continue
+		}
+
+		resource, details := describeRotation(view, rotation)
+		list = append(list, Request{
+			ID: c.Request, Act: string(rbac.RotateMasterKey), Resource: resource, Details: details, Rotation: &rotation,
+			CreatedAt: c.At, ExpiresAt: c.Expiry(), by: c.By,
+			drop: func(ctx context.Context, by *entity.User) error {
+				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
+				return err
+			},
+		})
+	}
+	return list
+}
+
+func describeRotation(view usecase.View, r masterkeys.RotationRequest) (resource string, details []string) {
+	resource = "cluster"
+	owner := "the cluster"
+	if r.Tenant != "" {
+		resource = view.Tenant(r.Tenant).Record().Name
+		owner = "tenant " + resource
+	}
+
+	details = []string{"rotates the master key of " + owner + " and its contexts and named keys, which changes their " +
+		"HMACs, convergent ciphertexts and public keys (--rotate-keys)"}
+	if r.Generation != 0 {
+		details = append(details, fmt.Sprintf("uses master key generation %d", r.Generation))
+	}
+	if r.Force {
+		resource += entity.ForcedMark
+		details = append(details, "is forced: it proceeds even if keys serve lookups, or the new master key has no "+
+			"off-site copy (--force)")
+	}
+	return resource, details
+}

@@ -1,0 +1,301 @@
+package masterkeys_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/masterkeys"
+	"cryptoserve/engine/service/transit"
+	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/dev/testenv"
+)
+
+// versionedStore creates the cluster at a chosen protocol version.
+type versionedStore struct {
+	*testbed.SpyStore
+	version uint32
+}
+
+func (s versionedStore) Propose(ctx context.Context, cmd command.Command) (command.Outcome, error) {
+	if create, ok := cmd.(command.CreateCluster); ok {
+		create.Cluster.CommandVersion = s.version
+		cmd = create
+	}
+	return s.SpyStore.Propose(ctx, cmd)
+}
+
+func atVersion(version uint32) testbed.Option {
+	return func(cfg *engine.Config) { cfg.Store = versionedStore{cfg.Store.(*testbed.SpyStore), version} }
+}
+
+// inBothVersions runs a test before and after the finalization of cluster protocol version 9.
+func inBothVersions(t *testing.T, test func(*testing.T, reportFixture)) {
+	t.Helper()
+	testenv.Slow(t)
+	for _, version := range []uint32{8, 9} {
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
+			f := newReportFixture(t, atVersion(version))
+			if got := f.Store.View().Cluster().ProtocolVersion(); got != version {
+				t.Fatalf("the cluster is at version %d, want %d", got, version)
+			}
+			test(t, f)
+		})
+	}
+}
+
+func (f reportFixture) request(c *usecase.Call, spec masterkeys.RotationSpec) error {
+	return testbed.ErrorOf(f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), c, spec))
+}
+
+// settle lets a rotation get as far as it can, and returns the newest generation.
+func (f reportFixture) settle() *entity.MasterKey {
+	for range 4 {
+		f.SkipAhead(time.Minute)
+		f.Engine.MasterKeys.ReconcileMasterKeys(f.T.Context())
+	}
+	f.Engine.MasterKeys.WatchRotation(f.T.Context())
+
+	list := usecase.AllMasterKeys(f.Store.View())
+	return list[len(list)-1]
+}
+
+func (f reportFixture) requireWaiting(text string) {
+	f.T.Helper()
+	m := f.settle()
+	wait := f.Engine.MasterKeys.StalledRotation()
+	if !m.Pending() || wait == nil || wait.Code != masterkeys.CodeRotationWaiting || !strings.Contains(wait.Detail, text) {
+		f.T.Fatalf("generation %d: pending is %t, and the status is %v; want it to wait with %q", m.Generation, m.Pending(), wait, text)
+	}
+}
+
+func (f reportFixture) requireActive(generation uint32) {
+	f.T.Helper()
+	if m := f.settle(); m.Generation != generation || !m.Live() {
+		f.T.Fatalf("got generation %d (active: %t), want generation %d to be active", m.Generation, m.Live(), generation)
+	}
+}
+
+func (f reportFixture) requireFault(err error, want fault.Kind) {
+	f.T.Helper()
+	if fault.Of(err) != want {
+		f.T.Fatalf("got %v, want %v", err, want)
+	}
+}
+
+func (f reportFixture) serveLookups() {
+	f.T.Helper()
+	ctx := f.T.Context()
+	app := testbed.Subject(f.NewTransitManager("transit", "t-"))
+	f.Check(testbed.ErrorOf(f.Engine.Transit.CreateKey(ctx, testbed.CallOf(app), transit.KeySpec{Name: "t-index"})))
+	f.Check(testbed.ErrorOf(f.Engine.Transit.HMAC(ctx, testbed.CallOf(app), &transit.HMACRequest{Key: "t-index"})))
+}
+
+func TestNewMasterKeyWaitsForItsCopy(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, f reportFixture) {
+		f.NewTenant("acme")
+		for i, spec := range []masterkeys.RotationSpec{{}, {Tenant: "acme"}} {
+			f.Check(f.request(f.Operator, spec))
+			f.requireFault(f.request(f.Operator, spec), fault.Conflict) // no copy can have a key that does not exist yet
+			f.requireWaiting("no custodians or standby")
+
+			withKeys := masterkeys.RotationSpec{Tenant: spec.Tenant, RotateKeys: true}
+			f.requireFault(f.request(testbed.Forcing(f.Operator), withKeys), fault.Conflict)
+			f.requireWaiting("no custodians or standby")
+
+			f.Check(f.request(f.Operator, spec))
+			f.requireActive(uint32(i + 2))
+		}
+
+		if left := f.Store.View().Cluster().Consents; len(left) > 0 {
+			t.Errorf("the confirmations outlast their rotations: %v", left)
+		}
+	})
+}
+
+func TestForcedActivationIsAudited(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, f reportFixture) {
+		f.Check(f.request(f.Operator, masterkeys.RotationSpec{}))
+		f.requireWaiting("no custodians or standby")
+		f.Check(testbed.ErrorOf(f.Engine.MasterKeys.CancelRotation(t.Context(), f.Operator)))
+
+		records := f.WatchAudit()
+		f.Check(f.request(testbed.Forcing(f.Operator), masterkeys.RotationSpec{}))
+		f.requireActive(3)
+
+		for _, action := range []rbac.Action{rbac.RotateMasterKey, rbac.ActivateMasterKey} {
+			forced := func(r audit.Record) bool { return r.Action == string(action) && r.Cause == usecase.CauseForced }
+			if !slices.ContainsFunc(*records, forced) {
+				t.Errorf("no audit record of %s is marked as forced", action)
+			}
+		}
+	})
+}
+
+func TestStandbyCountsAsACopy(t *testing.T) {
+	inBothVersions(t, func(_ *testing.T, f reportFixture) {
+		f.AddMember(2)
+		f.Propose(command.SetStandby{Members: []string{testbed.Member(2)}, Standby: true})
+		f.Check(f.request(f.Operator, masterkeys.RotationSpec{}))
+		f.requireWaiting("no custodians or standby")
+
+		f.Propose(command.HoldMasterKey{Generation: 2, Node: testbed.Member(2), Check: f.settle().Check, At: 1})
+		f.requireActive(2)
+	})
+}
+
+func TestLookupsHoldBackARotationOfTheKeys(t *testing.T) {
+	inBothVersions(t, func(_ *testing.T, f reportFixture) {
+		spec := masterkeys.RotationSpec{RotateKeys: true}
+		f.Check(f.request(f.Operator, spec))
+		f.requireWaiting("no custodians or standby")
+		f.Check(f.request(f.Operator, spec))
+
+		f.serveLookups() // after the confirmation
+		f.requireWaiting("serve lookups")
+		f.requireFault(f.request(f.Operator, spec), fault.Conflict)
+
+		f.Check(f.request(testbed.Forcing(f.Operator), spec))
+		f.requireActive(2)
+
+		f.requireFault(f.request(f.Operator, spec), fault.Conflict)
+		f.requireActive(2)
+	})
+}
+
+func TestRotatingTheKeysNeedsASecondOperator(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, f reportFixture) {
+		first, second := f.approvers()
+		spec := masterkeys.RotationSpec{RotateKeys: true}
+		queue := func() (resources []string) {
+			list, err := f.Engine.Confirmation.ClusterRequests(t.Context(), second)
+			f.Check(err)
+			for _, r := range list {
+				resources = append(resources, r.Resource)
+			}
+			return resources
+		}
+
+		f.requireFault(f.request(first, spec), fault.Forbidden)
+		f.requireFault(f.request(first, spec), fault.Forbidden)
+		if got := queue(); !slices.Equal(got, []string{"cluster"}) || len(f.Store.View().MasterKeys()) > 0 {
+			t.Fatalf("got the requests %q, want one and no rotation", got)
+		}
+
+		f.Check(f.request(second, spec))
+		f.requireWaiting("no custodians or standby")
+
+		f.requireFault(f.request(testbed.Forcing(first), spec), fault.Forbidden)
+		f.requireWaiting("no custodians or standby")
+		if got := queue(); !slices.Equal(got, []string{"cluster" + entity.ForcedMark}) {
+			t.Fatalf("got the requests %q, want only the forced one", got)
+		}
+
+		f.Check(f.request(testbed.Forcing(second), spec))
+		f.requireActive(2)
+
+		f.requireFault(f.request(first, spec), fault.Forbidden) // the consent was used up
+		f.requireFault(f.request(testbed.Forcing(second), spec), fault.Forbidden)
+		f.requireActive(2)
+	})
+}
+
+// approvers turns dual control on, and returns calls by the two approvers.
+func (f reportFixture) approvers() (first, second *usecase.Call) {
+	ann := f.Account(f.Tenant, "ann", entity.Owner, entity.Operator)
+	bob := f.Account(f.Tenant, "bob", entity.Owner, entity.Operator)
+	_, err := f.Engine.Membership.ChangeDualControl(f.T.Context(), f.SignedIn(ann), "enable", []string{ann.ID, bob.ID}, "")
+	f.Check(err)
+	return f.SignedIn(ann), f.SignedIn(bob)
+}
+
+func TestReplacedSharesOpenNoLaterBackup(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, f reportFixture) {
+		service := f.Engine.MasterKeys
+		held, _ := enginetest.Ceremony(t)
+		install := func(id string) {
+			ceremony := *held
+			ceremony.ID = id
+			f.Check(testbed.ErrorOf(service.SetCustodians(t.Context(), f.Appliance(""), &ceremony)))
+		}
+
+		install("00000001")
+		install("00000001")
+		if p := service.OldShares(); p != nil {
+			t.Fatalf("the first ceremony is reported as a replacement: %v", p)
+		}
+
+		f.Check(f.request(f.Operator, masterkeys.RotationSpec{})) // the old shares may get this generation
+		f.SkipAhead(-time.Hour)
+		install("00000002")
+		f.requireActive(2)
+		if service.OldShares() == nil {
+			t.Fatal("a generation from before the replacement ends the finding")
+		}
+
+		f.Check(testbed.ErrorOf(service.RevokeOldShares(t.Context(), f.Appliance(""))))
+		f.requireActive(3)
+		if p := service.OldShares(); p != nil {
+			t.Errorf("the finding outlasts the rotation: %v", p)
+		}
+	})
+}
+
+// versionedBucket is a target that reports deleted backups.
+type versionedBucket struct {
+	backupfile.Target
+	hidden []string
+	err    error
+}
+
+func (b *versionedBucket) Hidden(context.Context) ([]string, error) {
+	return slices.Clone(b.hidden), b.err
+}
+
+func TestShreddingIsIncompleteWhileABucketKeepsVersions(t *testing.T) {
+	testenv.Slow(t)
+	bucket := &versionedBucket{}
+	f := newReportFixture(t, func(cfg *engine.Config) {
+		bucket.Target = cfg.Backups.Targets[0].Storage
+		cfg.Backups.Targets[0].Storage = bucket
+	})
+
+	acme := f.NewTenant("acme")
+	f.rotateFully(masterkeys.RotationSpec{Tenant: "acme"})
+	f.Propose(command.ScheduleTenantDeletion{Tenant: acme, At: 1})
+	f.Propose(command.DeleteTenant{Tenant: acme, At: 2})
+
+	earlier := backupfile.NewID(f.Now().Add(-time.Hour), [8]byte{1})
+	later := backupfile.NewID(f.Now().Add(time.Hour), [8]byte{2})
+	for _, step := range []struct {
+		hidden  []string
+		err     error
+		warning string
+	}{
+		{[]string{earlier, later}, nil, earlier},
+		{nil, errors.New("access denied"), "could not check"},
+		{[]string{later}, nil, ""},
+	} {
+		bucket.hidden, bucket.err = step.hidden, step.err
+		report, err := f.Engine.MasterKeys.RetireMasterKey(t.Context(), f.Operator, 2, masterkeys.RetirementSpec{})
+		f.Check(err)
+
+		incomplete := strings.Contains(report.NextStep, "not complete")
+		if incomplete != (step.warning != "") || !strings.Contains(strings.Join(report.Warnings, " "), step.warning) {
+			t.Errorf("got %q and %q, want the warning %q", report.NextStep, report.Warnings, step.warning)
+		}
+	}
+}
