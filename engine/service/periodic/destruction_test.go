@@ -322,7 +322,7 @@ func TestUnreadBackupTargetStopsUnforcedErasures(t *testing.T) {
 
 	w.Check(os.Rename(path, path+"-unmounted"))
 	w.Advance(week)
-	site.RunBackupTasks(time.Hour)
+	site.RunBackupTasks(0)
 	w.wantErased(0, forced, true)
 	w.wantErased(0, unused, false)
 	w.wantWaiting(2, "cannot read")
@@ -330,9 +330,10 @@ func TestUnreadBackupTargetStopsUnforcedErasures(t *testing.T) {
 		t.Error("the tenant was deleted, want it kept")
 	}
 
+	site.RunBackupTasks(0) // waits for the survey that the last round started
 	w.Check(os.Rename(path+"-unmounted", path))
 	w.Advance(testbed.Day)
-	site.RunBackupTasks(time.Hour)
+	site.RunBackupTasks(0)
 	w.wantErased(0, unused, true)
 	if tenantExists() {
 		t.Error("the tenant exists, want it deleted")
