@@ -349,7 +349,7 @@ The command asks for confirmation on a terminal and requires --yes otherwise.`,
 			return callWithApproval(cmd.Context(), a, onSecret(&s, func(c *client.Client, ctx context.Context) (client.Changed[struct{}], error) {
 				req.Path = s.path
 				return c.DestroySecret(ctx, s.store, req)
-			}), printDone("scheduled for destruction"))
+			}), printDone("scheduled for destruction; 'cryptoserve secret show' shows the date"))
 		},
 	})
 	cmd.Flags().Var(&s.versions, "versions", "comma-separated version `numbers`")

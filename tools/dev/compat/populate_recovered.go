@@ -174,7 +174,7 @@ func (m *populator) whileStopped(action func()) {
 
 // eraseSecrets erases one version of a secret, and another secret as a whole.
 func (m *populator) eraseSecrets() {
-	now := object{"reason": "of a release", "wait_days": 0}
+	now := object{"reason": "of a release", "wait_days": 0, "force": true} // the rebuilt site's audit log is young
 	m.do("owner", http.MethodPost, storesPath+"/secret/destroy", with(with(now, "path", "erased"), "all", true))
 	m.do("owner", http.MethodPost, storesPath+"/secret/destroy", with(with(now, "path", "kept"), "versions", []int{1}))
 	m.await("the erasure of a secret version", func() bool {
