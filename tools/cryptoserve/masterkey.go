@@ -91,13 +91,14 @@ func (a *app) rotateMasterKey(ctx context.Context, req wire.RotateMasterKeyReque
 		return err
 	}
 	if req.Tenant != "" { // later responses cover all tenants
-		keys.CertifiedVersions, keys.CertifiedCount = started.CertifiedVersions, started.CertifiedCount
+		keys.CertifiedVersions = started.CertifiedVersions
+		keys.CertifiedCount = started.CertifiedCount
 	}
 	keys.StoppingVersions = started.StoppingVersions
 	keys.StoppingCount = started.StoppingCount
 
 	if slices.ContainsFunc(keys.Generations, func(m wire.MasterKey) bool { return m.AwaitsOperator }) {
-		a.warn([]string{"the new master key is not active yet"})
+		a.note("%s", errRotationBlocked)
 	}
 	return a.print(keys, masterKeysView(keys))
 }
@@ -329,6 +330,10 @@ func masterKeyDependentsView(keys wire.MasterKeys) table {
 		if len(m.NeededBy) == 0 {
 			view = append(view, []any{m.Generation, "nothing in the cluster; its retirement checks the backups"})
 		}
+	}
+
+	if len(view) == 2 { // only the heading
+		return nil
 	}
 	return view
 }

@@ -54,7 +54,8 @@ func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Operation, p.Target = a.Name, target
+	p.Operation = a.Name
+	p.Target = target
 	p.Level = max(p.Level, a.Level) // a plan may ask for a stronger confirmation
 	if a.approvalRule != "" {
 		if p.owner == nil {
