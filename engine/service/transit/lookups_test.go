@@ -36,7 +36,7 @@ func forEachLookup(t *testing.T, version uint32, test func(*testing.T, lookupFix
 	for name, convergent := range map[string]bool{"hmac": false, "convergent": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, newLookupFixture(t, version, convergent, testbed.NoWait))
+			test(t, newLookupFixture(t, version, convergent))
 		})
 	}
 }
@@ -262,7 +262,7 @@ func TestStoppingLookupsNeedsForcing(t *testing.T) {
 		kept, _ := w.keepFirstVersion()
 		two := new(uint32(2))
 		for _, err := range []error{
-			w.VersionOperations(w.Owner)["destroy"](kept),
+			testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), kept, "why", nil)),
 			testbed.Second(w.ConfigureTransitKey(lookupKey, transit.KeyConfig{MinDecryptionVersion: two})),
 			testbed.Second(w.ConfigureTransitKey(lookupKey, transit.KeyConfig{MinEncryptionVersion: two})),
 			testbed.Second(w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), lookupKey, 2)),
