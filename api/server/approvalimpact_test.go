@@ -83,6 +83,7 @@ func (f *fixture) storeRequest(c command.Command) {
 	action, tenant := command.ApprovalOf(c)
 	r := statetest.NewRequest(tenant, "approval_0123456789abcdef", alice, 1, action, c)
 	r.Approval.CreatedAt, r.Approval.ExpiresAt = enginetest.Start, enginetest.Start+fortyDays
+	r.Approval.Resource += entity.ForcedMark // the fixture has an unreachable node, so records are missing
 	f.Apply(r)
 	f.vars[".id"] = r.Approval.ID
 }

@@ -30,7 +30,7 @@ const (
 	legacyPath    = "/api/v1/legacy-imports"
 	createImport  = "POST " + importsPath + ` {"protection":"hsm"}`
 	importTransit = "POST " + importsPath + "/" + enginetest.HostImportID + `/transit {"name":"Orders","type":"aes256-gcm96",`
-	destroyLegacy = "POST " + legacyPath + `/1/destroy {"reason":"why"}`
+	destroyLegacy = "POST " + legacyPath + `/1/destroy {"reason":"why","force":true}`
 )
 
 var importOperations = map[string]operation{

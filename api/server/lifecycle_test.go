@@ -37,7 +37,7 @@ var lifecycleOperations = map[string]operation{
 		setup: []string{destroyVersion}, request: "POST " + oldVersionPath + `/cancel-destroy {"reason":"needed"}`,
 	},
 	"setContextMinimum": {
-		setup: []string{encryptHello, rotatePII}, request: "PUT " + piiPath + `/minimum-version {"version":2}`,
+		setup: []string{encryptHello, rotatePII}, request: "PUT " + piiPath + `/minimum-version {"version":2,"force":true}`,
 		then: []string{decryptLast, "GET /api/v1/contexts?prefix=user"},
 	},
 	"setKeyMinimum": {

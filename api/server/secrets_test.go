@@ -18,7 +18,7 @@ const (
 	createStore  = `POST /api/v1/secret-stores {"name":"shop"}`
 	showSecret   = "GET " + shopStore + "/metadata?path=db/main"
 	deleteFirst  = "POST " + shopStore + `/delete {"path":"db/main","versions":[1]}`
-	destroyFirst = "POST " + shopStore + `/destroy {"path":"db/main","versions":[1],"reason":"leaked","wait_days":30}`
+	destroyFirst = "POST " + shopStore + `/destroy {"path":"db/main","versions":[1],"reason":"leaked","wait_days":30,"force":true}`
 )
 
 var secretOperations = map[string]operation{
@@ -49,7 +49,7 @@ var secretOperations = map[string]operation{
 	"destroySecret": {
 		prepare: withSecrets, request: destroyFirst, extraFields: `"all":true`, random: []string{"created_by"},
 		then: []string{
-			showSecret, "POST " + shopStore + `/destroy {"path":"db/main","all":true,"reason":"retired"}`,
+			showSecret, "POST " + shopStore + `/destroy {"path":"db/main","all":true,"reason":"retired","force":true}`,
 			"GET " + shopStore + "/secrets?prefix=db/m",
 		},
 	},

@@ -3929,7 +3929,7 @@ type MinimumVersion struct {
 	// Only in responses. Present if a restore kept a second key for the name, which still decrypts and verifies.
 	Warning string `json:"warning,omitempty"`
 	// Only in requests. Proceeds even if a blocked version has valid message keys or serves lookups.
-	Force bool `json:"force,omitempty"`
+	Force bool `json:"force,omitzero"`
 }
 
 // KeyRotation is the request body of PUT /api/v1/keys/{key}/rotation and the response of PUT

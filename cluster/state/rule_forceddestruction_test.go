@@ -9,6 +9,9 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
+// forcingTenant has no approval rules.
+const forcingTenant = "ten-c"
+
 // destructible is a kind of record that a user can destroy.
 type destructible struct {
 	setup   []command.Command
@@ -18,12 +21,12 @@ type destructible struct {
 }
 
 func destructibles() map[string]destructible {
-	const tenant = "ten-a"
+	const tenant, master = forcingTenant, 3
 	context := statetest.NewContext(tenant, "retired", statetest.KeyID("retired", 1))
 	id := context.Version.ID
 
-	imported := statetest.NewLegacy(tenant, "retired", "key_retired_a1b2c3d4", 1)
-	imported.Masters = []keys.LegacyMaster{statetest.NewMaster(tenant, 1)}
+	imported := statetest.NewLegacy(tenant, "retired", "key_retired_a1b2c3d4", master)
+	imported.Masters = []keys.LegacyMaster{statetest.NewMaster(tenant, master)}
 	imported.Import = statetest.ImportHSM
 
 	secret := statetest.NewSecret(tenant, "db", 1)
@@ -51,11 +54,11 @@ func destructibles() map[string]destructible {
 		"imported master key": {
 			[]command.Command{context, statetest.HSMImport(tenant, imported.Import, 1, 100), imported},
 			func(wait int64, force bool) command.Command {
-				return command.DestroyLegacy{Tenant: tenant, Master: 1, At: 100, Wait: wait, Reason: "r", Force: force}
+				return command.DestroyLegacy{Tenant: tenant, Master: master, At: 100, Wait: wait, Reason: "r", Force: force}
 			},
-			command.CancelLegacyDestruction{Tenant: tenant, Master: 1},
+			command.CancelLegacyDestruction{Tenant: tenant, Master: master},
 			func(t *TenantView) (keys.DestructionKind, int64) {
-				return t.LegacyMaster(1).DestructionKind(), t.LegacyMaster(1).DestroyAt
+				return t.LegacyMaster(master).DestructionKind(), t.LegacyMaster(master).DestroyAt
 			},
 		},
 		"secret": {
@@ -90,12 +93,13 @@ func destructibles() map[string]destructible {
 func TestForcingRestoresTheOriginalDate(t *testing.T) {
 	for name, d := range destructibles() {
 		t.Run(name, func(t *testing.T) {
-			db := world(t)
+			db := atVersion(stampedWorld(t), 9)
+			mustApply(t, db, statetest.NewTenant(forcingTenant))
 			mustApply(t, db, d.setup...)
 			expect := func(step command.Command, kind keys.DestructionKind, at int64) {
 				t.Helper()
 				mustApply(t, db, step)
-				if gotKind, gotAt := d.read(tenantA(db)); gotKind != kind || gotAt != at {
+				if gotKind, gotAt := d.read(NewView(db, 0).Tenant(forcingTenant)); gotKind != kind || gotAt != at {
 					t.Fatalf("after %+v: got kind %d at %d, want kind %d at %d", step, gotKind, gotAt, kind, at)
 				}
 			}

@@ -111,7 +111,7 @@ func TestDaemonManagesLongestNames(t *testing.T) {
 	n.cli(0, "secret", "set", name, "--label", label+"=")
 	n.cli(0, "secret", "set", name, "--remove-label", label)
 
-	n.cli(0, "secret", "destroy", name, "--all", "--reason", "test", "--yes")
+	n.cli(0, "secret", "destroy", name, "--all", "--reason", "test", "--force", "--yes")
 	n.vault(404, "GET", data, "")
 	n.vault(200, "POST", data, `{"data":{"p":"again"}}`)
 
