@@ -76,7 +76,7 @@ func (a *aging) retire(context string, force bool) *retired {
 	})
 	r.keyID = r.ciphertext.KeyID
 
-	a.operator("rotate", func(c *client.Client) error { return errOf(c.RotateContext(a.ctx, context)) })
+	a.operator("rotate", func(c *client.Client) error { return errOf(c.Rotate(a.ctx, context)) })
 	a.operator("block the version", func(c *client.Client) error { return errOf(c.SetContextMinimum(a.ctx, context, 2)) })
 	a.operator("destroy the version", func(c *client.Client) error {
 		return errOf(c.DestroyVersion(a.ctx, r.keyID, wire.DestroyRequest{Reason: "retired", Force: force}))
