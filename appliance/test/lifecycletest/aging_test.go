@@ -141,14 +141,7 @@ func (a *aging) resume() {
 	}
 	a.entry = a.random.IntN(len(a.members))
 
-	a.confirmClocks()
-	a.rotateKeys()
-	a.replaceExpired()
-}
-
-// confirmClocks is needed because the seam does not advance the uptime, so the nodes cannot tell a month of service from a
-// clock jump.
-func (a *aging) confirmClocks() {
+	// The seam does not advance the uptime, so the nodes cannot tell a month of service from a clock jump.
 	for _, n := range a.members {
 		a.eventually("confirm the clock of "+n.name, func() error {
 			return a.withSession(n, operatorTenant, func(c *client.Client) error {
@@ -156,6 +149,9 @@ func (a *aging) confirmClocks() {
 			})
 		})
 	}
+
+	a.rotateKeys()
+	a.replaceExpired()
 }
 
 // shutDownFor leaves the cluster off. It must then serve without the operator's help.

@@ -3,6 +3,9 @@
 package lifecycletest
 
 import (
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"testing"
@@ -108,10 +111,27 @@ func (a *aging) versionOf(r *retired) wire.Version {
 	return obtain(a, "read the version", func(c *client.Client) (wire.Version, error) { return c.Version(a.ctx, r.keyID) })
 }
 
-// advanceTo moves the clocks of all running nodes, and lets their periodic tasks run.
+// advanceTo restarts all running nodes as if they had served until the given time, and lets their periodic tasks run.
+// Confirming a clock jump instead would postpone every destruction by that jump.
 func (a *aging) advanceTo(at time.Time) {
-	a.setClocks(time.Until(at), a.running()...)
-	a.confirmClocks()
+	nodes := a.running()
+	a.halt(syscall.SIGTERM, nodes...)
+	a.setClocks(time.Until(at), nodes...)
+
+	for _, n := range nodes {
+		var saved map[string]any
+		a.must(json.Unmarshal([]byte(a.read(n.dir, "clock.json")), &saved))
+		for _, field := range []string{"reference", "wall", "high_water"} {
+			saved[field] = n.now()
+		}
+
+		text, err := json.Marshal(saved)
+		a.must(err)
+		a.must(os.WriteFile(filepath.Join(n.dir, "clock.json"), text, 0o600))
+		a.start(n)
+	}
+
+	a.startAll()
 	a.awaitRound()
 }
 
@@ -155,7 +175,6 @@ func (a *aging) promote(standby *node) {
 
 	a.members = []*node{standby}
 	a.startAll()
-	a.confirmClocks()
 }
 
 // rescue cancels a destruction, and verifies that the job can read its data again.

@@ -314,6 +314,7 @@ func TestUnreadBackupTargetStopsUnforcedErasures(t *testing.T) {
 	w := &erasures{Fixture: site.Fixture}
 	w.FreezeClock()
 	site.Create("local")
+	w.Engine.Admission.WaitBackground()
 
 	unused, forced := w.retire("payment-data", false), w.retire("legacy", true)
 	leaving := w.NewTenant("leaving")
@@ -324,13 +325,14 @@ func TestUnreadBackupTargetStopsUnforcedErasures(t *testing.T) {
 	w.Advance(week)
 	site.RunBackupTasks(0)
 	w.wantErased(0, forced, true)
+	w.Engine.Admission.WaitBackground()
 	w.wantErased(0, unused, false)
 	w.wantWaiting(2, "cannot read")
 	if !tenantExists() {
 		t.Error("the tenant was deleted, want it kept")
 	}
 
-	site.RunBackupTasks(0) // waits for the survey that the last round started
+	w.Engine.Admission.WaitBackground() // for the survey that the last round started
 	w.Check(os.Rename(path+"-unmounted", path))
 	w.Advance(testbed.Day)
 	site.RunBackupTasks(0)

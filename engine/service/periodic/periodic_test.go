@@ -239,8 +239,8 @@ func TestRoundsAreBounded(t *testing.T) {
 	const versions = 120
 	now := 0
 	for range versions {
-		id := w.ActiveKey("user-pii")
-		w.Rotate("user-pii")
+		id := w.ActiveKey("payment-data")
+		w.Rotate("payment-data")
 		if _, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "r", &now); err != nil {
 			t.Fatal(err)
 		}
@@ -268,9 +268,10 @@ func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
 	t.Parallel()
 	defer testbed.ExpectValues(t, "key.shred")
 	w := testbed.New(t)
-	frame := w.MustEncrypt("user-pii", "secret", "").Ciphertext
-	id := w.ActiveKey("user-pii")
-	w.Rotate("user-pii")
+	frame := w.MustEncrypt("payment-data", "secret", "").Ciphertext
+	id := w.ActiveKey("payment-data")
+	w.Rotate("payment-data")
+	w.Propose(command.SetMinimumVersion{Tenant: w.Tenant, Context: "payment-data", Minimum: 2})
 	if _, err := w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "r", nil); err != nil {
 		t.Fatal(err)
 	}
@@ -288,7 +289,7 @@ func TestDestructionIsRecordedAndTakesTheSalt(t *testing.T) {
 	if r.Action != string(rbac.ShredVersion) || r.KeyID != id || r.Kind != "appliance" || r.Tenant != w.Tenant || r.Result != audit.Success {
 		t.Errorf("recorded %+v", r)
 	}
-	if _, err := w.Decrypt("user-pii", frame, ""); !errors.Is(err, fault.DecryptFailed) {
+	if _, err := w.Decrypt("payment-data", frame, ""); !errors.Is(err, fault.DecryptFailed) {
 		t.Errorf("its frame: %v", err)
 	}
 }

@@ -38,7 +38,7 @@ func TestTasksTakeTurns(t *testing.T) {
 		newDailyKeys(w, tenant, 3)
 	}
 	for range 3 {
-		w.Check(testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), w.Rotate("user-pii").Previous, "r", new(0))))
+		w.Check(testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), w.Rotate("payment-data").Previous, "r", new(0))))
 	}
 	w.Clock.Store(int64(2 * testbed.Day))
 	for range 4 {
