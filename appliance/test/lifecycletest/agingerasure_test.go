@@ -114,7 +114,7 @@ func (a *aging) versionOf(r *retired) wire.Version {
 // advanceTo restarts all running nodes as if they had served until the given time, and lets their periodic tasks run.
 // Confirming a clock jump instead would postpone every destruction by that jump.
 func (a *aging) advanceTo(at time.Time) {
-	nodes := a.running()
+	nodes := filter(a.hosts, func(n *node) bool { return n.server != nil }) // including the standby
 	a.halt(syscall.SIGTERM, nodes...)
 	a.setClocks(time.Until(at), nodes...)
 
