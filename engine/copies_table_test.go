@@ -33,7 +33,7 @@ var settingsTypes = map[string]settingsType{
 	},
 	"wire.ChangeContextRequest": {
 		omits: map[string]string{
-			"console.unchangedContext":             "Algorithm Format", // the server keeps them
+			"console.unchangedContext":             "Algorithm Format Force", // the server keeps the first two
 			"cryptoserve.app.contextChangeCommand": "Algorithm Format",
 		},
 		notCopies: "console.changeContext cryptoserve.contextOptions.register",

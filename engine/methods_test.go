@@ -14,7 +14,8 @@ import (
 // other services, and may leave authorization, the read lease or auditing to their callers.
 var steps = strings.Fields(`
 	Applications.CheckProofs Applications.ReadAs Authn.RetryCredential Contexts.CreateDefaultContext
-	Contexts.RotateFrom Encryption.Batch Encryption.DataKeyWith Encryption.DecryptBatchWith Encryption.DecryptWith
+	Contexts.RotateFrom Contexts.RotateUnasked
+	Encryption.Batch Encryption.DataKeyWith Encryption.DecryptBatchWith Encryption.DecryptWith
 	Encryption.EncryptBatchWith Encryption.EncryptWith Encryption.OpenFrame Encryption.RewrapBatchWith
 	Encryption.RewrapWith HSMKeys.BeginCreation HSMKeys.StoreTenant KeyOps.MACItems KeyOps.MACMessage
 	KeyOps.VerifyMACWith KeyOps.VerifyWith MasterKeys.RetirementObstacle MasterKeys.RevokeOldShares NamedKeys.AddKey
