@@ -46,9 +46,9 @@ func (b *Base) Risks(ctx context.Context, c *Call, cmd command.Command) (risks l
 	return risks
 }
 
-// RefuseRisks returns a conflict if there are risks, unless the call is forced. Commit does this for every command. Call it
+// RejectRisks returns a conflict if there are risks, unless the call is forced. Commit does this for every command. Call it
 // directly only for a step that is not one command, or to fail before expensive work.
-func (c *Call) RefuseRisks(risks loss.Risks) error {
+func (c *Call) RejectRisks(risks loss.Risks) error {
 	if len(risks) == 0 {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (b *Base) guardLoss(ctx context.Context, c *Call, cmd command.Command) erro
 	if decision, ok := step.(command.DecideApproval); ok {
 		return b.guardApproval(ctx, c, decision)
 	}
-	return c.RefuseRisks(b.Risks(ctx, c, step))
+	return c.RejectRisks(b.Risks(ctx, c, step))
 }
 
 // guardApproval checks a requested step again when it is approved, because evidence may have appeared since the request.

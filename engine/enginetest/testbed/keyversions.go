@@ -11,10 +11,11 @@ import (
 // NoWait removes the minimum waiting period for key destruction.
 func NoWait(c *engine.Config) { c.DestroyMinimum = -1 }
 
-// Forced makes a call override the loss guard.
+// Forced returns a copy of a call that overrides the loss guard.
 func Forced(c *usecase.Call) *usecase.Call {
-	c.Force = true
-	return c
+	forced := *c
+	forced.Force = true
+	return &forced
 }
 
 // ActiveKey returns the ID of a context's active key version in the fixture's tenant.

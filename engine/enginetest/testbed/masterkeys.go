@@ -110,13 +110,6 @@ func (w *Fixture) DestroyedObject(material string) (entity.SecretRef, func() *us
 	return entity.SecretRef{Tenant: w.Tenant, Store: o.Store, Path: o.ID}, call
 }
 
-// Forcing returns a copy of a call that overrides the loss guard.
-func Forcing(c *usecase.Call) *usecase.Call {
-	forced := *c
-	forced.Force = true
-	return &forced
-}
-
 // RotateWithoutStandby adds the standby host-2 and activates master key generation 2, which it lacks.
 func (c *ClusterFixture) RotateWithoutStandby(spec masterkeys.RotationSpec) {
 	c.T.Helper()
@@ -124,7 +117,7 @@ func (c *ClusterFixture) RotateWithoutStandby(spec masterkeys.RotationSpec) {
 	c.Propose(command.FinalizeVersion{Version: command.LatestVersion()})
 	c.AddMember(2)
 	c.Propose(command.SetStandby{Members: []string{Member(2)}, Standby: true})
-	if _, err := c.Engine.MasterKeys.RotateMasterKey(c.T.Context(), Forcing(c.Operator), spec); err != nil {
+	if _, err := c.Engine.MasterKeys.RotateMasterKey(c.T.Context(), Forced(c.Operator), spec); err != nil {
 		c.T.Fatal(err)
 	}
 	for range 2 { // generate, then activate

@@ -39,11 +39,6 @@ func wantAttempt(w *testbed.Fixture, name string, m auditquery.Material, want bo
 	}
 }
 
-func forced(c *usecase.Call) *usecase.Call {
-	c.Force = true
-	return c
-}
-
 func TestAttemptsOnNamedKeysCount(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t, testbed.SearchOwnLog)
@@ -113,7 +108,7 @@ func TestAttemptsOnADeletedKeyOutliveItsName(t *testing.T) {
 	mac, err := w.Engine.Transit.HMAC(t.Context(), w.Call(), &transit.HMACRequest{Key: name})
 	w.Check(err)
 
-	w.Check(testbed.ErrorOf(w.Engine.Contexts.RotateContext(t.Context(), forced(w.Owner()), name)))
+	w.Check(testbed.ErrorOf(w.Engine.Contexts.RotateContext(t.Context(), testbed.Forced(w.Owner()), name)))
 	w.Check(testbed.ErrorOf(w.ConfigureTransitKey(name, transit.KeyConfig{DeletionAllowed: new(true)})))
 	w.Check(w.Engine.Transit.DeleteKey(t.Context(), w.Call(), name))
 

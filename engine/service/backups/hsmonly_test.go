@@ -249,7 +249,7 @@ func TestAutomaticRotationOfHSMOnlyKeys(t *testing.T) {
 		}
 	}
 
-	if _, err := w.Engine.MasterKeys.RotateMasterKey(ctx, testbed.Forcing(w.Operator), masterkeys.RotationSpec{RotateKeys: true}); err != nil {
+	if _, err := w.Engine.MasterKeys.RotateMasterKey(ctx, testbed.Forced(w.Operator), masterkeys.RotationSpec{RotateKeys: true}); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // generated, then activated

@@ -57,7 +57,7 @@ func TestInvariant17WeakerRetentionNeedsASecondOperator(t *testing.T) {
 	for _, version := range []uint32{8, command.LatestVersion()} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
 			t.Parallel()
-			k := newControlledSite(t, createdWith(func(c *entity.Cluster) { c.CommandVersion = version }))
+			k := newControlledSite(t, testbed.AtProtocol(version))
 
 			for _, weaken := range []func(*entity.BackupSchedule){
 				func(s *entity.BackupSchedule) { s.Keep-- },

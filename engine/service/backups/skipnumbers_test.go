@@ -21,7 +21,7 @@ func TestInvariant16UnreadableTargetSkipsNumbers(t *testing.T) {
 	for _, version := range []uint32{8, command.LatestVersion()} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
 			t.Parallel()
-			k := newSite(t, createdWith(func(c *entity.Cluster) { c.CommandVersion = version }))
+			k := newSite(t, testbed.AtProtocol(version))
 			writer := k.WriteSecret("first")
 			var lostNumber uint32
 			lost := k.lose(func() { lostNumber = k.write(writer()) })

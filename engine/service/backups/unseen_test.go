@@ -25,7 +25,6 @@ import (
 	"cryptoserve/engine/service/masterkeys"
 	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/service/transit"
-	"cryptoserve/engine/usecase"
 )
 
 // share is a target that can fail, and that counts its reads.
@@ -47,25 +46,7 @@ func (s *share) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return s.Target.Get(ctx, name)
 }
 
-// editingStore edits the record with which the cluster is created.
-type editingStore struct {
-	usecase.Store
-	edit func(*entity.Cluster)
-}
-
-func (s editingStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if create, ok := c.(command.CreateCluster); ok {
-		s.edit(&create.Cluster)
-		c = create
-	}
-	return s.Store.Propose(ctx, c)
-}
-
-func createdWith(edit func(*entity.Cluster)) testbed.Option {
-	return func(c *engine.Config) { c.Store = editingStore{c.Store, edit} }
-}
-
-var withDualControl = createdWith(func(c *entity.Cluster) { c.TwoPeople = true })
+var withDualControl = testbed.CreatedWith(func(c *entity.Cluster) { c.TwoPeople = true })
 
 // site is a cluster that can lose writes.
 type site struct {

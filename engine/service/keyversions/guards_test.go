@@ -1,13 +1,11 @@
 package keyversions_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"cryptoserve/engine"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -17,23 +15,9 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// storeAt creates its cluster at a protocol version.
-type storeAt struct {
-	usecase.Store
-	version uint32
-}
-
-func (s storeAt) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if create, ok := c.(command.CreateCluster); ok {
-		create.Cluster.CommandVersion = s.version
-		c = create
-	}
-	return s.Store.Propose(ctx, c)
-}
-
 // versionInUse returns a cluster whose context "orders" has just encrypted with its first version, and that version's ID.
 func versionInUse(t *testing.T, protocol uint32) (*testbed.Fixture, string) {
-	w := testbed.New(t, testbed.SearchOwnLog, func(c *engine.Config) { c.Store = storeAt{c.Store, protocol} })
+	w := testbed.New(t, testbed.SearchOwnLog, testbed.AtProtocol(protocol))
 	w.FreezeClock()
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "orders"})
 	w.App = w.NewApplication(w.Tenant, "shop", "orders")

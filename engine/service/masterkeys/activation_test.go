@@ -24,31 +24,13 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-// versionedStore creates the cluster at a chosen protocol version.
-type versionedStore struct {
-	*testbed.SpyStore
-	version uint32
-}
-
-func (s versionedStore) Propose(ctx context.Context, cmd command.Command) (command.Outcome, error) {
-	if create, ok := cmd.(command.CreateCluster); ok {
-		create.Cluster.CommandVersion = s.version
-		cmd = create
-	}
-	return s.SpyStore.Propose(ctx, cmd)
-}
-
-func atVersion(version uint32) testbed.Option {
-	return func(cfg *engine.Config) { cfg.Store = versionedStore{cfg.Store.(*testbed.SpyStore), version} }
-}
-
 // inBothVersions runs a test before and after the finalization of cluster protocol version 9.
 func inBothVersions(t *testing.T, test func(*testing.T, reportFixture)) {
 	t.Helper()
 	testenv.Slow(t)
 	for _, version := range []uint32{8, 9} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
-			f := newReportFixture(t, atVersion(version))
+			f := newReportFixture(t, testbed.AtProtocol(version))
 			if got := f.Store.View().Cluster().ProtocolVersion(); got != version {
 				t.Fatalf("the cluster is at version %d, want %d", got, version)
 			}
@@ -113,7 +95,7 @@ func TestNewMasterKeyWaitsForItsCopy(t *testing.T) {
 			f.requireWaiting("no custodians or standby")
 
 			withKeys := masterkeys.RotationSpec{Tenant: spec.Tenant, RotateKeys: true}
-			f.requireFault(f.request(testbed.Forcing(f.Operator), withKeys), fault.Conflict)
+			f.requireFault(f.request(testbed.Forced(f.Operator), withKeys), fault.Conflict)
 			f.requireWaiting("no custodians or standby")
 
 			f.Check(f.request(f.Operator, spec))
@@ -133,7 +115,7 @@ func TestForcedActivationIsAudited(t *testing.T) {
 		f.Check(testbed.ErrorOf(f.Engine.MasterKeys.CancelRotation(t.Context(), f.Operator)))
 
 		records := f.WatchAudit()
-		f.Check(f.request(testbed.Forcing(f.Operator), masterkeys.RotationSpec{}))
+		f.Check(f.request(testbed.Forced(f.Operator), masterkeys.RotationSpec{}))
 		f.requireActive(3)
 
 		for _, action := range []rbac.Action{rbac.RotateMasterKey, rbac.ActivateMasterKey} {
@@ -168,7 +150,7 @@ func TestLookupsHoldBackARotationOfTheKeys(t *testing.T) {
 		f.requireWaiting("serve lookups")
 		f.requireFault(f.request(f.Operator, spec), fault.Conflict)
 
-		f.Check(f.request(testbed.Forcing(f.Operator), spec))
+		f.Check(f.request(testbed.Forced(f.Operator), spec))
 		f.requireActive(2)
 
 		f.requireFault(f.request(f.Operator, spec), fault.Conflict)
@@ -198,17 +180,17 @@ func TestRotatingTheKeysNeedsASecondOperator(t *testing.T) {
 		f.Check(f.request(second, spec))
 		f.requireWaiting("no custodians or standby")
 
-		f.requireFault(f.request(testbed.Forcing(first), spec), fault.Forbidden)
+		f.requireFault(f.request(testbed.Forced(first), spec), fault.Forbidden)
 		f.requireWaiting("no custodians or standby")
 		if got := queue(); !slices.Equal(got, []string{"cluster" + entity.ForcedMark}) {
 			t.Fatalf("got the requests %q, want only the forced one", got)
 		}
 
-		f.Check(f.request(testbed.Forcing(second), spec))
+		f.Check(f.request(testbed.Forced(second), spec))
 		f.requireActive(2)
 
 		f.requireFault(f.request(first, spec), fault.Forbidden) // the consent was used up
-		f.requireFault(f.request(testbed.Forcing(second), spec), fault.Forbidden)
+		f.requireFault(f.request(testbed.Forced(second), spec), fault.Forbidden)
 		f.requireActive(2)
 	})
 }

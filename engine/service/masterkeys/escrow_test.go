@@ -112,7 +112,7 @@ func (f *escrowFixture) set(c *entity.Custodians) error {
 }
 
 func (f *escrowFixture) rotate() error {
-	_, err := f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), testbed.Forcing(f.Operator), masterkeys.RotationSpec{})
+	_, err := f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), testbed.Forced(f.Operator), masterkeys.RotationSpec{})
 	return err
 }
 

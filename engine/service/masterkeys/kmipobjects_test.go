@@ -28,7 +28,7 @@ func TestKMIPObjectIsRecoverableAfterMasterKeyRotation(t *testing.T) {
 	ref, call := c.DestroyedObject(largest)
 	unset := []string{entity.SecretBytesSetting} // a lower limit blocks nothing
 	c.Check(testbed.ErrorOf(c.Engine.Settings.ChangeClusterSettings(t.Context(), c.Operator, nil, unset, settings.SettingsOptions{})))
-	c.Check(testbed.ErrorOf(c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{})))
+	c.Check(testbed.ErrorOf(c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{})))
 	for range 2 { // generate, then activate
 		c.Clock.Add(int64(time.Minute))
 		c.Engine.MasterKeys.ReconcileMasterKeys(t.Context())

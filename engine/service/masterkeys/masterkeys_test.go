@@ -73,7 +73,7 @@ func TestMasterKeyIsReplaced(t *testing.T) {
 	previousKeyID.Generation, previousKeyID.Transfer.Check.Master = 2, []byte("another.")
 	custodians.Keys = append(custodians.Keys, previousKeyID)
 	c.Propose(command.SetCustodians{Custodians: *custodians, Replaces: custodians.ID})
-	if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{RotateKeys: true}); err != nil {
+	if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{RotateKeys: true}); err != nil {
 		t.Fatal(err)
 	}
 	_, err = c.Engine.MasterKeys.RotateMasterKey(t.Context(), c.Operator, masterkeys.RotationSpec{RotateKeys: true})
@@ -171,7 +171,7 @@ func retires(t *testing.T, c *testbed.ClusterFixture, step func(), propose func(
 	}
 	refused(1, "generation 1 cannot be retired")
 	refused(2, "in use")
-	if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{RotateKeys: true}); err != nil {
+	if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{RotateKeys: true}); err != nil {
 		t.Fatal(err)
 	}
 	step()
@@ -233,7 +233,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	}
 	rotate := func(tenant string) {
 		t.Helper()
-		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{Tenant: tenant, RotateKeys: true}); err != nil {
+		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{Tenant: tenant, RotateKeys: true}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // generate, then activate
@@ -246,7 +246,7 @@ func TestTenantHasItsOwnMasterKey(t *testing.T) {
 	}
 	before := encrypt("old")
 	makeKey("stored", keys.Host)
-	_, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{Tenant: "nobody", RotateKeys: true})
+	_, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{Tenant: "nobody", RotateKeys: true})
 	testbed.WantError(t, err, fault.NotFound, "tenant not found")
 	rotate("acme")
 	makeKey("in-token", keys.HSM)
@@ -362,7 +362,7 @@ func TestDamagedKeysDoNotBlockResealing(t *testing.T) {
 	}
 	rotate := func() {
 		t.Helper()
-		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{}); err != nil {
+		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // generate, then activate
@@ -414,7 +414,7 @@ func TestRetirementChecksBackups(t *testing.T) {
 	c.NewContext(acme, contexts.ContextSpec{Name: "user-pii"})
 	rotate := func() {
 		t.Helper()
-		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{Tenant: "acme", RotateKeys: true}); err != nil {
+		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{Tenant: "acme", RotateKeys: true}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // generate, then activate
@@ -556,7 +556,7 @@ func TestRetirementFindsBackupsAfterAClockJump(t *testing.T) {
 	c.NewContext(acme, contexts.ContextSpec{Name: "user-pii"})
 	rotate := func() {
 		t.Helper()
-		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{Tenant: "acme"}); err != nil {
+		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{Tenant: "acme"}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // generate, then activate

@@ -48,7 +48,7 @@ func newReportFixture(t *testing.T, options ...testbed.Option) reportFixture {
 // rotateFully returns the response to the rotation, after it and its background work have finished.
 func (f reportFixture) rotateFully(spec masterkeys.RotationSpec) *masterkeys.MasterKeys {
 	f.T.Helper()
-	started, err := f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), testbed.Forcing(f.Operator), spec)
+	started, err := f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), testbed.Forced(f.Operator), spec)
 	f.Check(err)
 
 	for range 2 { // generate, then activate

@@ -45,7 +45,7 @@ func newResealFixture(t *testing.T) resealFixture {
 
 func (r resealFixture) rotate(spec masterkeys.RotationSpec) {
 	r.T.Helper()
-	r.Check(testbed.Second(r.Engine.MasterKeys.RotateMasterKey(r.T.Context(), testbed.Forcing(r.Operator), spec)))
+	r.Check(testbed.Second(r.Engine.MasterKeys.RotateMasterKey(r.T.Context(), testbed.Forced(r.Operator), spec)))
 	for range 2 { // generate, then activate
 		r.Clock.Add(int64(time.Minute))
 		r.Engine.MasterKeys.ReconcileMasterKeys(r.T.Context())

@@ -38,7 +38,7 @@ func TestRotateKeysReplacesKeysThatAreNotInUse(t *testing.T) {
 			w.Propose(command.SetTenantStatus{Tenant: other, Status: entity.Disabled})
 			w.Propose(command.SetVersionState{Tenant: w.Tenant, Key: version, State: keys.Suspended, At: 1})
 
-			if _, err := w.Engine.MasterKeys.RotateMasterKey(ctx, testbed.Forcing(w.Operator), masterkeys.RotationSpec{RotateKeys: true}); err != nil {
+			if _, err := w.Engine.MasterKeys.RotateMasterKey(ctx, testbed.Forced(w.Operator), masterkeys.RotationSpec{RotateKeys: true}); err != nil {
 				t.Fatal(err)
 			}
 			for range 2 { // generated, then activated
@@ -74,7 +74,7 @@ func TestPostdatedMasterKeyRotatesKeysOnce(t *testing.T) {
 	w := testbed.NewClusterFixture(t, func(cfg *engine.Config) { cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{} })
 	w.RotatesMasterKeys()
 	name := w.NewKey(algs.HMACSHA256, keys.Host)
-	_, err := w.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(w.Operator), masterkeys.RotationSpec{RotateKeys: true})
+	_, err := w.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(w.Operator), masterkeys.RotationSpec{RotateKeys: true})
 	w.Check(err)
 	for range 2 { // generated, then activated
 		w.SkipAhead(time.Hour)

@@ -54,7 +54,7 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 	if step.decision == copyConfirmed {
 		r.Cause = "copy-confirmed"
 	}
-	if err := c.RefuseRisks(s.lookupRisks(c, m)); err != nil { // before a request is stored for a second operator
+	if err := c.RejectRisks(s.lookupRisks(c, m)); err != nil { // before a request is stored for a second operator
 		return nil, s.base.Finish(c, &r, err)
 	}
 

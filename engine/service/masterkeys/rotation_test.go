@@ -110,7 +110,7 @@ func (r *rotationFixture) settle() {
 }
 
 func (r *rotationFixture) begin(in masterkeys.RotationSpec) error {
-	_, err := r.Engine.MasterKeys.RotateMasterKey(r.T.Context(), testbed.Forcing(r.Operator), in)
+	_, err := r.Engine.MasterKeys.RotateMasterKey(r.T.Context(), testbed.Forced(r.Operator), in)
 	r.settle()
 	return err
 }

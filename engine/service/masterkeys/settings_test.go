@@ -52,7 +52,7 @@ func (f settingsFixture) reconcile() {
 
 func (f settingsFixture) rotate() {
 	f.T.Helper()
-	f.Check(testbed.Second(f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), testbed.Forcing(f.owner), masterkeys.RotationSpec{})))
+	f.Check(testbed.Second(f.Engine.MasterKeys.RotateMasterKey(f.T.Context(), testbed.Forced(f.owner), masterkeys.RotationSpec{})))
 	f.reconcile()
 }
 

@@ -28,7 +28,7 @@ func TestMasterKeyRotationWithAbsentStandby(t *testing.T) {
 	c.AddMember(2)
 	c.Propose(command.SetStandby{Members: []string{testbed.Member(2)}, Standby: true})
 	for generation := uint32(2); generation <= 3; generation++ {
-		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{}); err != nil {
+		if _, err := c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{}); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 { // generate, then activate

@@ -16,7 +16,7 @@ func TestMasterKeyRotationReencryptsSecrets(t *testing.T) {
 	c := testbed.NewClusterFixture(t, func(cfg *engine.Config) { cfg.Nodes.MasterKeys = &testbed.HSMMasterKeys{} })
 	c.RotatesMasterKeys()
 	call := c.WriteSecret("marmalade")
-	c.Check(testbed.ErrorOf(c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{})))
+	c.Check(testbed.ErrorOf(c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{})))
 	for range 2 { // generate, then activate
 		c.Clock.Add(int64(time.Minute))
 		c.Engine.MasterKeys.ReconcileMasterKeys(t.Context())

@@ -196,7 +196,7 @@ func (s *Service) AddKeyVersion(
 
 		v = s.NewNamedKeyVersion(o, o.NextVersion())
 		risks := s.base.Risks(ctx, c, command.RotateKey{Version: *v})
-		if err := c.RefuseRisks(risks); err != nil { // before the key generation, which may occupy the HSM
+		if err := c.RejectRisks(risks); err != nil { // before the key generation, which may occupy the HSM
 			return nil, err
 		}
 

@@ -32,27 +32,10 @@ type erasures struct {
 	unreachable atomic.Bool
 }
 
-// storeAt creates its cluster at the given protocol version.
-type storeAt struct {
-	usecase.Store
-
-	version uint32
-}
-
-func (s storeAt) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
-	if create, ok := c.(command.CreateCluster); ok {
-		create.Cluster.CommandVersion = s.version
-		c = create
-	}
-	return s.Store.Propose(ctx, c)
-}
-
 func newErasures(t *testing.T, protocol uint32) *erasures {
 	t.Helper()
 	w := &erasures{}
-	w.Fixture = testbed.New(t, testbed.NoWait, testbed.SearchOwnLog, func(c *engine.Config) {
-		c.Store = storeAt{c.Store, protocol}
-
+	w.Fixture = testbed.New(t, testbed.NoWait, testbed.SearchOwnLog, testbed.AtProtocol(protocol), func(c *engine.Config) {
 		ownLog := c.Audit.Usage
 		c.Audit.Usage = func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage {
 			w.queries.Add(1)

@@ -146,7 +146,7 @@ func TestResealingContinuesInTheNextRound(t *testing.T) {
 	c.RotatesMasterKeys()
 	c.NewKey(algs.Ed25519, keys.Host)
 	c.NewKey(algs.HMACSHA256, keys.Host)
-	c.Check(testbed.Second(c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forcing(c.Operator), masterkeys.RotationSpec{})))
+	c.Check(testbed.Second(c.Engine.MasterKeys.RotateMasterKey(t.Context(), testbed.Forced(c.Operator), masterkeys.RotationSpec{})))
 	for range 2 { // generate, then activate
 		c.SkipAhead(time.Minute)
 		c.Engine.MasterKeys.ReconcileMasterKeys(t.Context())

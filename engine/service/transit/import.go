@@ -83,7 +83,7 @@ func (s *Service) ImportKey(ctx context.Context, c *usecase.Call, in *Import) (I
 	}
 	res, cmd, err := s.planTransitImport(ctx, c.Tenant(), in)
 	if err == nil && cmd != nil && in.DryRun {
-		err = c.RefuseRisks(s.base.Risks(ctx, c, cmd))
+		err = c.RejectRisks(s.base.Risks(ctx, c, cmd))
 	}
 
 	switch {

@@ -43,15 +43,7 @@ func forEachLookup(t *testing.T, version uint32, test func(*testing.T, lookupFix
 
 func newLookupFixture(t *testing.T, version uint32, convergent bool, options ...testbed.Option) lookupFixture {
 	t.Helper()
-	w := testbed.New(t, options...)
-	if version != command.LatestVersion() {
-		cluster := *w.Store.View().Cluster()
-		w.StartFromLog(command.CreateCluster{Cluster: entity.Cluster{
-			ID: cluster.ID, MasterKCV: cluster.MasterKCV, CreatedAt: cluster.CreatedAt, CommandVersion: version,
-		}})
-		w.Tenant = w.NewTenant("first")
-	}
-
+	w := testbed.New(t, append(options, testbed.AtProtocol(version))...)
 	w.App = w.NewTransitManager("manager", "t-")
 	w.CreateTransitKey(transit.KeySpec{Name: lookupKey, Derived: convergent, Convergent: convergent})
 	w.EditContext(lookupKey, func(c *entity.Context) {
@@ -92,12 +84,6 @@ func (w lookupFixture) pass(days time.Duration) {
 	w.T.Helper()
 	w.SkipAhead(days * testbed.Day)
 	w.MustRunTasks()
-}
-
-func (w lookupFixture) forced() *usecase.Call {
-	c := w.Owner()
-	c.Force = true
-	return c
 }
 
 func (w lookupFixture) rotate(c *usecase.Call) error {
@@ -222,7 +208,7 @@ func TestRequestedRotationOfLookupsNeedsForcing(t *testing.T) {
 			w.lookUp()
 			onOtherNode := testbed.Second(w.SecondEngine().Contexts.RotateContext(t.Context(), w.Owner(), lookupKey))
 			testbed.WantError(t, onOtherNode, fault.Conflict, lookupsText)
-			w.Check(w.rotate(w.forced()))
+			w.Check(w.rotate(testbed.Forced(w.Owner())))
 			w.want(3, 3)
 
 			w.lookUp()
@@ -242,14 +228,14 @@ func TestFormatChangeAndNamedKeyRotationNeedForcing(t *testing.T) {
 	change := contexts.ContextChange{Revision: w.Store.View().Tenant(w.Tenant).Context(lookupKey).Revision}
 	change.Format = 4
 	testbed.WantError(t, testbed.Second(w.Engine.Contexts.ChangeContext(t.Context(), w.Owner(), lookupKey, change)), fault.Conflict, lookupsText)
-	w.Check(testbed.Second(w.Engine.Contexts.ChangeContext(t.Context(), w.forced(), lookupKey, change)))
+	w.Check(testbed.Second(w.Engine.Contexts.ChangeContext(t.Context(), testbed.Forced(w.Owner()), lookupKey, change)))
 	w.want(3, 3)
 
 	name := w.NewKey(algs.HMACSHA256, keys.Host)
 	app := w.NewApplication(w.Tenant, "indexer", w.Store.View().Tenant(w.Tenant).NamedKey(name).Context)
 	w.Check(testbed.Second(w.Engine.KeyOps.MAC(t.Context(), w.ApplicationCall(app), &keyops.MACRequest{Key: name})))
 	testbed.WantError(t, testbed.Second(w.Engine.NamedKeys.RotateKey(t.Context(), w.Owner(), name)), fault.Conflict, lookupsText)
-	w.Check(testbed.Second(w.Engine.NamedKeys.RotateKey(t.Context(), w.forced(), name)))
+	w.Check(testbed.Second(w.Engine.NamedKeys.RotateKey(t.Context(), testbed.Forced(w.Owner()), name)))
 }
 
 func TestStoppingLookupsNeedsForcing(t *testing.T) {
@@ -270,7 +256,7 @@ func TestStoppingLookupsNeedsForcing(t *testing.T) {
 			testbed.WantError(t, err, fault.Conflict, lookupsText)
 		}
 
-		w.Check(testbed.Second(w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.forced(), lookupKey, 2)))
+		w.Check(testbed.Second(w.Engine.KeyVersions.SetContextMinimum(t.Context(), testbed.Forced(w.Owner()), lookupKey, 2)))
 		testbed.WantError(t, testbed.Second(w.compute(0)), fault.KeyState, lookupsText)
 	})
 }

@@ -204,7 +204,7 @@ func TestRestoreBesideReusedNames(t *testing.T) {
 
 	k.RotatesMasterKeys()
 	k.AddSelf("node_9", k.Store.View().Cluster().ProtocolVersion())
-	k.Check(testbed.Second(k.Engine.MasterKeys.RotateMasterKey(ctx, testbed.Forcing(k.OperatorCall()), masterkeys.RotationSpec{})))
+	k.Check(testbed.Second(k.Engine.MasterKeys.RotateMasterKey(ctx, testbed.Forced(k.OperatorCall()), masterkeys.RotationSpec{})))
 	for range 3 {
 		k.SkipAhead(time.Minute) // the retry backoff
 		k.Engine.MasterKeys.ReconcileMasterKeys(ctx)
