@@ -50,3 +50,9 @@ type planKey struct{}
 func WithPlan(ctx context.Context, digest string) context.Context {
 	return context.WithValue(ctx, planKey{}, digest)
 }
+
+// callDestruction is callApprovable for an operation whose response has only a warning.
+func callDestruction(ctx context.Context, c *Client, op operation) (Changed[struct{}], error) {
+	changed, err := callApprovable[wire.ScheduledDestruction](ctx, c, op)
+	return Changed[struct{}]{Approval: changed.Approval, Warning: changed.Result.Warning}, err
+}

@@ -2,51 +2,43 @@ package client
 
 import (
 	"context"
-	"net/http"
-	"strconv"
 
 	"cryptoserve/api/wire"
 )
 
-// ForceContextMinimum is like SetContextMinimum, but proceeds even if the node has evidence that data could be lost.
-func (c *Client) ForceContextMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {
-	return c.forceMinimum(ctx, "contexts", name, version)
+// A request is forced with its field Force. The methods in this file take no request, so each has a counterpart that
+// does, whose name ends in "With".
+
+// Rotate rotates a context's key. It fails if the key serves lookups; RotateWith can force it.
+func (c *Client) Rotate(ctx context.Context, name string) (wire.RotateResponse, error) {
+	return c.RotateWith(ctx, name, wire.RotateRequest{})
 }
 
-// ForceKeyMinimum is like SetKeyMinimum, but proceeds even if the node has evidence that data could be lost.
-func (c *Client) ForceKeyMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {
-	return c.forceMinimum(ctx, "keys", name, version)
+// RotateKey rotates a named key. It fails if the key serves lookups; RotateKeyWith can force it.
+func (c *Client) RotateKey(ctx context.Context, name string) (wire.Key, error) {
+	return c.RotateKeyWith(ctx, name, wire.RotateRequest{})
 }
 
-func (c *Client) forceMinimum(ctx context.Context, collection, name string, version uint32) (wire.MinimumVersion, error) {
-	return call[wire.MinimumVersion](ctx, c, operation{
-		method:        http.MethodPut,
-		endpoint:      apiPath(collection, name, "minimum-version"),
-		body:          wire.MinimumVersion{Version: version, Force: true},
-		authenticated: true,
-		repeatable:    true,
-	})
+// DeactivateVersion deactivates a key version. It fails if the version is active and serves lookups;
+// DeactivateVersionWith can force it.
+func (c *Client) DeactivateVersion(ctx context.Context, keyID, reason string) (wire.Version, error) {
+	return c.DeactivateVersionWith(ctx, keyID, wire.DeactivateRequest{Reason: reason})
 }
 
-// ForceLegacyDestruction is like DestroyLegacyImport, but proceeds even if the keys are in use, and nothing delays their
-// erasure. If the destruction is already scheduled, it gets its original date back.
-func (c *Client) ForceLegacyDestruction(ctx context.Context, master uint32, reason string) (Changed[struct{}], error) {
-	to := apiPath("legacy-imports", strconv.FormatUint(uint64(master), 10), "destroy")
-	return callDestruction(ctx, c, post(to, wire.DestroyLegacyRequest{Reason: reason, Force: true}))
+// SetContextMinimum sets a context's minimum key version. It fails if that blocks a version in service;
+// SetContextMinimumWith can force it.
+func (c *Client) SetContextMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {
+	return c.SetContextMinimumWith(ctx, name, wire.MinimumVersion{Version: version})
 }
 
-// DestroySecret schedules the destruction of a secret or some of its versions.
-//
-// The versions are unreadable immediately and are erased after the waiting period. The waiting period and approval
-// rule for key destruction apply.
-//
-// It calls POST /api/v1/secret-stores/{store}/destroy. It is not retried if the outcome of an attempt is unknown.
-func (c *Client) DestroySecret(ctx context.Context, store string, req wire.DestroySecretRequest) (Changed[struct{}], error) {
-	return callDestruction(ctx, c, post(apiPath("secret-stores", store, "destroy"), req))
+// SetKeyMinimum sets a named key's minimum version. It fails if that blocks a version in service; SetKeyMinimumWith can
+// force it.
+func (c *Client) SetKeyMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {
+	return c.SetKeyMinimumWith(ctx, name, wire.MinimumVersion{Version: version})
 }
 
-// callDestruction is callApprovable for an operation whose response has only a warning.
-func callDestruction(ctx context.Context, c *Client, op operation) (Changed[struct{}], error) {
-	changed, err := callApprovable[wire.ScheduledDestruction](ctx, c, op)
-	return Changed[struct{}]{Approval: changed.Approval, Warning: changed.Result.Warning}, err
+// DestroyLegacyImport schedules the destruction of a master key that was imported from upstream CryptoServe. It fails if
+// its keys are in use; DestroyLegacyImportWith can force it.
+func (c *Client) DestroyLegacyImport(ctx context.Context, master uint32, reason string) (Changed[struct{}], error) {
+	return c.DestroyLegacyImportWith(ctx, master, wire.DestroyLegacyRequest{Reason: reason})
 }

@@ -25,11 +25,11 @@ func (c *Client) CancelLegacyDestruction(ctx context.Context, master uint32) err
 	return err
 }
 
-// DestroyLegacyImport schedules the destruction of a master key that was imported from upstream CryptoServe, together
+// DestroyLegacyImportWith schedules the destruction of a master key that was imported from upstream CryptoServe, together
 // with all of its key versions. The operation may require approval.
-func (c *Client) DestroyLegacyImport(ctx context.Context, master uint32, reason string) (Changed[struct{}], error) {
+func (c *Client) DestroyLegacyImportWith(ctx context.Context, master uint32, req wire.DestroyLegacyRequest) (Changed[struct{}], error) {
 	to := apiPath("legacy-imports", strconv.FormatUint(uint64(master), 10), "destroy")
-	return callDestruction(ctx, c, post(to, wire.DestroyLegacyRequest{Reason: reason}))
+	return callDestruction(ctx, c, post(to, req))
 }
 
 // KeyUsage returns the superseded key versions that have been used since they were replaced. An empty contextName

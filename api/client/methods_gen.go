@@ -2434,31 +2434,31 @@ func (c *Client) CancelDestruction(ctx context.Context, keyID string, reason str
 	})
 }
 
-// SetContextMinimum sets a context's minimum key version.
+// SetContextMinimumWith sets a context's minimum key version.
 //
 // Versions below the minimum cannot be used until the minimum is lowered.
 //
 // It calls PUT /api/v1/contexts/{context}/minimum-version.
-func (c *Client) SetContextMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {
+func (c *Client) SetContextMinimumWith(ctx context.Context, name string, req wire.MinimumVersion) (wire.MinimumVersion, error) {
 	return call[wire.MinimumVersion](ctx, c, operation{
 		method:        http.MethodPut,
 		endpoint:      apiPath("contexts", name, "minimum-version"),
-		body:          wire.MinimumVersion{Version: version},
+		body:          req,
 		authenticated: true,
 		repeatable:    true,
 	})
 }
 
-// SetKeyMinimum sets a named key's minimum version.
+// SetKeyMinimumWith sets a named key's minimum version.
 //
 // Versions below the minimum cannot be used until the minimum is lowered.
 //
 // It calls PUT /api/v1/keys/{key}/minimum-version.
-func (c *Client) SetKeyMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {
+func (c *Client) SetKeyMinimumWith(ctx context.Context, name string, req wire.MinimumVersion) (wire.MinimumVersion, error) {
 	return call[wire.MinimumVersion](ctx, c, operation{
 		method:        http.MethodPut,
 		endpoint:      apiPath("keys", name, "minimum-version"),
-		body:          wire.MinimumVersion{Version: version},
+		body:          req,
 		authenticated: true,
 		repeatable:    true,
 	})

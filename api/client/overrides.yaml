@@ -85,8 +85,8 @@ methods:
   withdrawVersion: {arguments: [reason]}
   compromiseVersion: {arguments: [reason]}
   cancelDestruction: {arguments: [reason]}
-  setContextMinimum: {arguments: [version]}
-  setKeyMinimum: {arguments: [version]}
+  setContextMinimum: {name: SetContextMinimumWith}
+  setKeyMinimum: {name: SetKeyMinimumWith}
   setKeyRotation: {arguments: [days]}
   approveJoin: {arguments: [fingerprint]}
   transferLeadership: {arguments: [to]}

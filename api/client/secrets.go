@@ -45,3 +45,13 @@ func (c *Client) SplitSecretName(ctx context.Context, name string) (store, path 
 	}
 	return store, path, nil
 }
+
+// DestroySecret schedules the destruction of a secret or some of its versions.
+//
+// The versions are unreadable immediately and are erased after the waiting period. The waiting period and approval
+// rule for key destruction apply.
+//
+// It calls POST /api/v1/secret-stores/{store}/destroy. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) DestroySecret(ctx context.Context, store string, req wire.DestroySecretRequest) (Changed[struct{}], error) {
+	return callDestruction(ctx, c, post(apiPath("secret-stores", store, "destroy"), req))
+}

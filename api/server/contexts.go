@@ -1,12 +1,13 @@
 package server
 
 import (
+	"math"
+
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/contexts"
-	"math"
 )
 
 const contextsPath = "/api/v1/contexts"

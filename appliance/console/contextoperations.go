@@ -125,11 +125,7 @@ var contextOperations = []*operation{
 				return outcome{}, err
 			}
 
-			set := v.api.SetContextMinimum
-			if f.forced() {
-				set = v.api.ForceContextMinimum
-			}
-			minimum, err := set(v.ctx, name, uint32(version))
+			minimum, err := v.api.SetContextMinimumWith(v.ctx, name, wire.MinimumVersion{Version: uint32(version), Force: f.forced()})
 			return doneWithWarning(minimum.Warning), err
 		},
 	},

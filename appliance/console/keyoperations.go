@@ -89,11 +89,7 @@ var keyOperations = []*operation{
 				return outcome{}, err
 			}
 
-			set := v.api.SetKeyMinimum
-			if f.forced() {
-				set = v.api.ForceKeyMinimum
-			}
-			minimum, err := set(v.ctx, name, uint32(version))
+			minimum, err := v.api.SetKeyMinimumWith(v.ctx, name, wire.MinimumVersion{Version: uint32(version), Force: f.forced()})
 			return doneWithWarning(minimum.Warning), err
 		},
 	},

@@ -93,11 +93,8 @@ var legacyKeyOperations = []*operation{
 				return outcome{}, errNotFound
 			}
 
-			destroy := v.api.DestroyLegacyImport
-			if f.forced() {
-				destroy = v.api.ForceLegacyDestruction
-			}
-			changed, err := destroy(v.ctx, uint32(n), f.text("reason"))
+			request := wire.DestroyLegacyRequest{Reason: f.text("reason"), Force: f.forced()}
+			changed, err := v.api.DestroyLegacyImportWith(v.ctx, uint32(n), request)
 			return destructionOutcome(changed.Approval, changed.Warning), err
 		},
 	},

@@ -71,11 +71,7 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 			return wire.ActPlan{}, err
 		}
 
-		plan, err := c.PlanAct(ctx, wire.ActRequest{Act: act, Target: id})
-		if isMissing(err) && strings.HasSuffix(act, ".minimum-version") { // release 1.6 takes only the name
-			return c.PlanAct(ctx, wire.ActRequest{Act: act, Target: args[0]})
-		}
-		return plan, err
+		return fetchPlan(ctx, c, wire.ActRequest{Act: act, Target: id})
 	})
 	if err != nil {
 		return err
@@ -88,6 +84,28 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 	}
 	cmd.SetContext(client.WithPlan(cmd.Context(), plan.Plan))
 	return nil
+}
+
+// fetchPlan returns the node's plan for an operation.
+//
+// During a rolling upgrade, a node that still runs 1.6.0 knows no target NAME/VERSION for a minimum version. So the plan
+// for NAME comes first, which shows whether the key exists, and is the result on such a node.
+func fetchPlan(ctx context.Context, c *client.Client, request wire.ActRequest) (wire.ActPlan, error) {
+	if !strings.HasSuffix(request.Act, ".minimum-version") {
+		return c.PlanAct(ctx, request)
+	}
+
+	name, _, _ := strings.Cut(request.Target, "/")
+	general, err := c.PlanAct(ctx, wire.ActRequest{Act: request.Act, Target: name})
+	if err != nil {
+		return wire.ActPlan{}, err
+	}
+
+	exact, err := c.PlanAct(ctx, request)
+	if isMissing(err) {
+		return general, nil
+	}
+	return exact, err
 }
 
 // levelTypeName is the lowest impact level (wire.ActPlan.Level) at which the user must confirm an operation by typing

@@ -45,7 +45,7 @@ derived from the context's data classification and the reasons for them.`,
 			Use: "enable NAME", Short: "Enable a disabled context", Long: `Enable a disabled context. Its key versions are unchanged.`,
 			Example: "  cryptoserve context enable invoices", RunE: printResultOfArg(a, (*client.Client).EnableContext, contextView),
 		},
-		a.minVersionCommand("context", (*client.Client).SetContextMinimum, (*client.Client).ForceContextMinimum),
+		a.minVersionCommand("context", (*client.Client).SetContextMinimumWith),
 		a.deleteCommand("context", "Delete an empty context", `Delete a context. Before you can delete it, you must destroy all of its key versions, and
 it must have no named keys or application grants.`, (*client.Client).DeleteContext),
 		{

@@ -475,11 +475,8 @@ both. The tenant's settings may also require approval.`,
 				return err
 			}
 
-			destroy := (*client.Client).DestroyLegacyImport
-			if force {
-				destroy = (*client.Client).ForceLegacyDestruction
-			}
-			return callWithApproval(cmd.Context(), a, withArgs(destroy, number, reason),
+			request := wire.DestroyLegacyRequest{Reason: reason, Force: force}
+			return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DestroyLegacyImportWith, number, request),
 				printDone("scheduled for destruction; 'cryptoserve legacy list' shows the date"))
 		},
 	}

@@ -23,9 +23,6 @@ lookups, the command fails with exit code 5 unless it is forced.`,
 			if err != nil {
 				return err
 			}
-			if r.Warning != "" { // from a node of the previous release
-				a.warn([]string{r.Warning})
-			}
 
 			view := table{{"context", r.Context}, {"version", r.Version}, {"key id", r.KeyID}, {"previous key id", r.Previous}}
 			return a.print(r, view.addIfSet("its message keys expire", r.MessageKeysExpireAt))

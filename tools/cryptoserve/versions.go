@@ -40,7 +40,7 @@ applications with a grant for compromised versions can use it to decrypt or veri
 		a.keyDestroyCommand(),
 		a.changeVersionCommand("cancel-destroy", "", "Cancel a key version's scheduled destruction",
 			`Cancel the scheduled destruction of a key version and make it usable again.`, (*client.Client).CancelDestruction),
-		a.minVersionCommand("key", (*client.Client).SetKeyMinimum, (*client.Client).ForceKeyMinimum),
+		a.minVersionCommand("key", (*client.Client).SetKeyMinimumWith),
 		{
 			Use: "rotation NAME DAYS", Short: "Set a key's automatic rotation period",
 			Long: `Rotate a named key automatically when it is DAYS days old; 0 disables automatic rotation.
@@ -323,7 +323,7 @@ The command asks for confirmation on a terminal and requires --yes otherwise.`,
 const forceDestructionUsage = "it is still in use, and let nothing delay the erasure"
 
 // minimumSetter is a client method that sets a minimum version.
-type minimumSetter func(c *client.Client, ctx context.Context, name string, version uint32) (wire.MinimumVersion, error)
+type minimumSetter func(c *client.Client, ctx context.Context, name string, req wire.MinimumVersion) (wire.MinimumVersion, error)
 
 // minimumTarget returns the target of a minimum version's plan.
 func minimumTarget(_ *client.Client, _ context.Context, args []string) (string, error) {
@@ -331,7 +331,7 @@ func minimumTarget(_ *client.Client, _ context.Context, args []string) (string, 
 }
 
 // minVersionCommand returns the command that sets the minimum usable version of a context or named key.
-func (a *app) minVersionCommand(of string, set, setForced minimumSetter) *cobra.Command {
+func (a *app) minVersionCommand(of string, set minimumSetter) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use: "minimum-version NAME VERSION", Short: "Set a " + of + "'s minimum usable version",
@@ -347,11 +347,8 @@ The request fails while a version that it blocks has valid message keys or serve
 				return commandUsageError(cmd, "VERSION must be a version number, or 0")
 			}
 
-			send := set
-			if force {
-				send = setForced
-			}
-			return callAndPrint(cmd.Context(), a, withArgs(send, args[0], uint32(version)), func(m wire.MinimumVersion) table {
+			request := wire.MinimumVersion{Version: uint32(version), Force: force}
+			return callAndPrint(cmd.Context(), a, withArgs(set, args[0], request), func(m wire.MinimumVersion) table {
 				return table{{"minimum version", m.Version}}.addIfSet("warning", m.Warning)
 			})
 		},
