@@ -24,25 +24,48 @@ type Risk struct {
 // Risks holds all the reasons against one step. The step is safe if there are none.
 type Risks []Risk
 
-// maxDescribed limits the size of a description, because one step can affect thousands of keys.
-const maxDescribed = 5
+// One step can affect thousands of keys, and clients show only 1,024 bytes of an error message.
+const (
+	maxShown       = 5
+	maxDescription = 800 // bytes
+)
 
-// String lists the evidence of the first risks, and then each of their safe ways once.
+// String describes as many risks as fit in an error message, and counts the others.
 func (risks Risks) String() string {
-	var evidence, safeWays []string
-	for _, r := range risks[:min(len(risks), maxDescribed)] {
-		evidence = appendNew(evidence, r.Evidence)
-		safeWays = appendNew(safeWays, r.SafeWay)
+	shown := min(1, len(risks))
+	for shown < min(maxShown, len(risks)) && len(risks[:shown+1].describe()) <= maxDescription {
+		shown++
 	}
 
-	if omitted := len(risks) - maxDescribed; omitted > 0 {
-		evidence = append(evidence, fmt.Sprintf("and %d more", omitted))
+	text := risks[:shown].describe()
+	if omitted := len(risks) - shown; omitted > 0 {
+		text += fmt.Sprintf(" (and %d more)", omitted)
 	}
-	return strings.Join(append(evidence, safeWays...), "; ")
+	return text
+}
+
+// describe states each safe way once, after the evidence that it answers.
+func (risks Risks) describe() string {
+	var safeWays []string
+	evidence := map[string][]string{}
+	for _, r := range risks {
+		safeWays = appendNew(safeWays, r.SafeWay)
+		evidence[r.SafeWay] = appendNew(evidence[r.SafeWay], r.Evidence)
+	}
+
+	var sentences []string
+	for _, safeWay := range safeWays {
+		clauses := evidence[safeWay]
+		if safeWay != "" {
+			clauses = append(clauses, safeWay)
+		}
+		sentences = append(sentences, strings.Join(clauses, "; "))
+	}
+	return strings.Join(sentences, ". Also, ")
 }
 
 func appendNew(list []string, text string) []string {
-	if text == "" || slices.Contains(list, text) {
+	if slices.Contains(list, text) {
 		return list
 	}
 	return append(list, text)
