@@ -92,10 +92,10 @@ func TestBacklogSections(t *testing.T) {
 		t.Errorf("without a backlog: %+v", got)
 	}
 	var got []string
-	for _, c := range backlogSections([]wire.Backlog{{Type: "rotation", Done: 997, Pending: 3, Delayed: 2}})[0].Table.Rows[0] {
+	for _, c := range backlogSections([]wire.Backlog{{Type: "rotation", Done: 997, Pending: 2, Delayed: 2, Waiting: 1}})[0].Table.Rows[0] {
 		got = append(got, c.Text)
 	}
-	if want := []string{"Key rotation", "99%", "997", "3", "2"}; !slices.Equal(got, want) {
+	if want := []string{"Key rotation", "99%", "997", "2", "2", "1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

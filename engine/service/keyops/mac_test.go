@@ -86,7 +86,7 @@ func TestMACVersionStates(t *testing.T) {
 		{minimum(2), fault.KeyState},
 		{minimum(1), fault.Unknown},
 		{func(id string) error {
-			return testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "why", nil))
+			return testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.Forced(w.Owner()), id, "why", nil))
 		}, fault.KeyState},
 		{change["cancel"], fault.Unknown},
 		{change["compromise"], fault.KeyState},

@@ -19,6 +19,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/authn"
+	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/usecase"
@@ -68,8 +69,9 @@ func (g *clockFixture) confirm() error {
 // deleted.
 func (g *clockFixture) schedule(days int) func(gone bool) {
 	g.T.Helper()
-	id, other := g.ActiveKey("user-pii"), g.NewTenant("other")
-	g.Rotate("user-pii")
+	g.NewContext(g.Tenant, contexts.ContextSpec{Name: "unused"})
+	id, other := g.ActiveKey("unused"), g.NewTenant("other")
+	g.Rotate("unused")
 	if _, err := g.Engine.KeyVersions.DestroyVersion(g.T.Context(), g.Owner(), id, "test", &days); err != nil {
 		g.T.Fatal(err)
 	}
