@@ -258,9 +258,14 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 
 	if o.lostChanges() || rotates {
 		p.raiseMinimum(contextNumbers(&next), contextNumbers(backup))
-		if next.Transit != nil && backup.Transit != nil { // the active version must still encrypt
+		if next.Transit != nil && backup.Transit != nil {
+			needed := p.activeNumber(&next) // it must still encrypt
+			if kept := p.keptOnlyHere(contextNumbers(&next), contextNumbers(backup)); kept != nil {
+				needed = kept.Number
+			}
+
 			t := editTransitKey(&next)
-			t.MinEncryption = max(t.MinEncryption, min(backup.Transit.MinEncryption, p.activeNumber(&next)))
+			t.MinEncryption = max(t.MinEncryption, min(backup.Transit.MinEncryption, needed))
 		}
 	}
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -81,8 +82,10 @@ func (p *planner) rotation(table string, current any, here, there keyNumbers, o 
 
 	then := backup.Version(active.ID)
 	withdrawnHere := !active.Allows(keys.Protect, false) && !p.backup.sawChange(active.Stamps.Last())
-	movesLookups := here.lookupVersion() != there.lookupVersion()
-	breaksLookups := movesLookups && (*here.lookup != "" || p.mayHaveLookups(active))
+	context, _ := current.(*entity.Context) // "here" may already have the backup's minimum version
+	kept := context.KeptVersion(tenant)
+	movesLookups := cmp.Or(kept, active).ID != there.lookupVersion(backup)
+	breaksLookups := movesLookups && (kept != nil || p.mayHaveLookups(active))
 	needsChoice := !o.lostChanges() || then == nil || withdrawnHere || breaksLookups
 	if needsChoice && !p.chooseRotation(tablesByName[table], current, active, later) {
 		return nil
@@ -211,7 +214,7 @@ func (p *planner) raiseMinimum(here, there keyNumbers) {
 	}
 
 	needed, role := active, "is still the active version"
-	if kept := p.versionAfter(here.tenant, *here.lookup); kept != nil && kept.ID != there.lookupVersion() {
+	if kept := p.keptOnlyHere(here, there); kept != nil {
 		needed, role = kept, "still serves lookups"
 	}
 
@@ -226,6 +229,16 @@ func (p *planner) raiseMinimum(here, there keyNumbers) {
 				"backup's minimum version %s rotate its key, then raise the minimum version to %d", role, text, minimum))
 		})
 	}
+}
+
+// keptOnlyHere returns the replaced version that serves a key's lookups, if the backup's minimums were set without regard
+// to it. Otherwise it returns nil.
+func (p *planner) keptOnlyHere(here, there keyNumbers) *keys.Version {
+	kept := p.versionAfter(here.tenant, *here.lookup)
+	if !here.context.UsesKept(kept) || kept.ID == cmp.Or(*there.lookup, *there.active) {
+		return nil
+	}
+	return kept
 }
 
 // versionAfter returns a version that the cluster has or the current step adds.

@@ -339,7 +339,7 @@ func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 
 	next.LookupKey = ""
 	if c.KeepLookups {
-		next.LookupKey = ctx.LookupVersion()
+		next.LookupKey = contextNumbers(ctx).lookupVersion((&View{txn: txn}).Tenant(ctx.Tenant))
 	}
 
 	deactivate(txn, ctx.ActiveKey, v.CreatedAt)

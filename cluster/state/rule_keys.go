@@ -431,6 +431,7 @@ func leaseUsage(txn *memdb.Txn, c command.LeaseUsage) command.Outcome {
 	limit := keys.GCMRandomNonceLimit
 	switch {
 	case before.Allows(keys.Protect, false):
+	case before.Allows(keys.Process, false) && keptConvergent(txn, before):
 	case c.Superseded && before.TransitFormat && before.Allows(keys.Process, false) && before.Leased < keys.RotateAt:
 		limit = keys.RotateAt // the rest covers the counts that a recovery loses; see charge
 	default:

@@ -43,7 +43,7 @@ func setVersionState(txn *memdb.Txn, c command.SetVersionState) command.Outcome 
 		return versionNotFound
 	case !validReason(txn, c.Reason) || c.At <= 0:
 		return rejection(fault.Malformed, "the reason is too long, or the time missing")
-	case c.State == keys.Suspended && v.State == keys.Deactivated && (v.KeepsSigning() || keptForLookups(txn, v)):
+	case c.State == keys.Suspended && v.State == keys.Deactivated && (v.KeepsSigning() || contextOfVersion(txn, v).Keeps(v)):
 	case c.State == keys.Destroyed || !v.State.MayBecome(c.State):
 		return rejection(fault.KeyState, "a version that is "+v.State.String()+" cannot become "+c.State.String())
 	case c.State == keys.Active && activeKey(txn, v) != v.ID:

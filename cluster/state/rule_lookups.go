@@ -6,10 +6,15 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// keptForLookups reports whether v is a replaced version that still serves its context's lookups.
-func keptForLookups(txn *memdb.Txn, v *keys.Version) bool {
-	c := first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
-	return c != nil && c.LookupKey == v.ID
+// contextOfVersion returns the context that v belongs to, or nil.
+func contextOfVersion(txn *memdb.Txn, v *keys.Version) *entity.Context {
+	return first[entity.Context](txn, tableContexts, indexID, v.Tenant, v.Context)
+}
+
+// keptConvergent reports whether v is a replaced version that still computes its context's convergent ciphertexts.
+func keptConvergent(txn *memdb.Txn, v *keys.Version) bool {
+	c := contextOfVersion(txn, v)
+	return v.TransitFormat && c.Convergent() && c.UsesKept(v)
 }
 
 // alignLookups prepares two usage records of a version for merging. If only one of them tracks lookups, the result would

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
@@ -22,12 +24,16 @@ func namedKeyNearCapKey(k *keys.NamedKey) []string {
 }
 
 func versionNearCapKey(v *keys.Version) []string {
-	return keyIf(v.State == keys.Active && v.Leased >= keys.WarnAt, v.Tenant)
+	mayEncrypt := v.State == keys.Active || v.State == keys.Deactivated && v.TransitFormat
+	return keyIf(mayEncrypt && v.Leased >= keys.WarnAt, v.Tenant)
 }
 
-// VersionsNearMessageLimit returns the active versions of all tenants that have reached keys.WarnAt.
+// VersionsNearMessageLimit returns the active and the kept convergent versions of all tenants that have reached keys.WarnAt.
 func (v *View) VersionsNearMessageLimit() []*keys.Version {
-	return all[keys.Version](v.txn, tableVersions, indexNearCap+"_prefix")
+	near := all[keys.Version](v.txn, tableVersions, indexNearCap+"_prefix")
+	return slices.DeleteFunc(near, func(version *keys.Version) bool {
+		return version.State != keys.Active && !keptConvergent(v.txn, version)
+	})
 }
 
 // LifetimeCaps returns the usage of entity.CapMasterKeys, and of each other lifetime cap that is nearly full. Every

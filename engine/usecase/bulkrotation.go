@@ -89,14 +89,13 @@ func (b *Base) StoppingVersions(c *Call, tenant string) []string {
 func (b *Base) LookupRisks(c *Call, tenant string) (risks loss.Risks) {
 	view := b.Store.View()
 	for _, active := range b.rotatingVersions(view, tenant) {
-		records := view.Tenant(active.Tenant)
-		v := LookupVersionOf(records, active.Context, active.KeyName)
-		if !b.servesLookups(records, v) {
+		v := LookupVersionOf(view.Tenant(active.Tenant), active.Context, active.KeyName)
+		if !b.servesLookups(view, v) {
 			continue
 		}
 
 		for _, name := range b.versionNames(c, view, tenant, []*keys.Version{v}) {
-			risks = append(risks, movedLookups(records, v, name))
+			risks = append(risks, b.movedLookups(view, v, name))
 		}
 	}
 	return risks

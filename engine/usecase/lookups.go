@@ -6,9 +6,13 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
+
+// LookupTimeLag is how much older a version's committed lookup time can be than its last lookup, if a node crashes.
+const LookupTimeLag = 24 * time.Hour
 
 const (
 	safeWayToMoveLookups = "have the clients name a key version in every request, and wait until 30 days have passed " +
@@ -24,38 +28,77 @@ func LookupVersionOf(tenant TenantView, context, keyName string) *keys.Version {
 		return tenant.Version(k.ActiveKey)
 	}
 	if c := tenant.Context(context); c != nil && keyName == "" {
-		return tenant.Version(c.LookupVersion())
+		return c.LookupVersion(tenant)
 	}
 	return nil
 }
 
-// VersionLookupRisks returns the risk of moving a key's lookups away from v, or else of stopping them.
-func (b *Base) VersionLookupRisks(tenant TenantView, v *keys.Version, moves bool) loss.Risks {
-	if !b.servesLookups(tenant, v) {
+// VersionLookupRisks returns the risk of moving a key's lookups away from v, or else of retiring v.
+func (b *Base) VersionLookupRisks(view View, v *keys.Version, moves bool) loss.Risks {
+	if !b.servesLookups(view, v) {
 		return nil
 	}
 
 	name := fmt.Sprintf("version %d of %s", v.Number, cmp.Or(v.KeyName, v.Context))
 	if moves {
-		return loss.Risks{movedLookups(tenant, v, name)}
+		return loss.Risks{b.movedLookups(view, v, name)}
 	}
-	return loss.Risks{{Evidence: lookupEvidence(tenant, v, name) + ", and they would fail", SafeWay: safeWayToStopLookups}}
+	return loss.Risks{{
+		Evidence: b.lookupEvidence(view, v, name) + ", and they would no longer find the stored rows",
+		SafeWay:  safeWayToStopLookups,
+	}}
 }
 
-// servesLookups reports whether a version, which may be nil, has served a lookup within the quiet period.
-func (b *Base) servesLookups(tenant TenantView, v *keys.Version) bool {
-	last := entity.LastLookup(tenant, v)
-	return last != 0 && b.Clock().Earliest().Sub(time.UnixMilli(last)) < loss.QuietPeriod
+// LookupsSince reports whether a version, which may be nil, has served a lookup after a time. Missing evidence counts as one.
+func LookupsSince(view View, v *keys.Version, since time.Time) bool {
+	return v != nil && (lookupRecordedSince(view, v, since) || lookupsUnknownSince(view, v, since))
 }
 
-func movedLookups(tenant TenantView, v *keys.Version, name string) loss.Risk {
+func lookupRecordedSince(view View, v *keys.Version, since time.Time) bool {
+	last := entity.LastLookup(view.Tenant(v.Tenant), v)
+	return last != 0 && last > since.UnixMilli()
+}
+
+// lookupsUnknownSince reports whether a site restore has lost the record of v's lookups after a time. A backup that is
+// younger than LookupTimeLag knows about as much as the lost site did.
+func lookupsUnknownSince(view View, v *keys.Version, since time.Time) bool {
+	cluster := view.Cluster()
+	if cluster == nil || len(cluster.RestoredFrom) == 0 || v.CreatedAt >= cluster.CreatedAt {
+		return false
+	}
+
+	restored := time.UnixMilli(cluster.CreatedAt)
+	backedUp := backupfile.TimeOf(cluster.RestoredFrom[len(cluster.RestoredFrom)-1])
+	return restored.After(since) && restored.Sub(backedUp) > LookupTimeLag && mayComputeLookups(view.Tenant(v.Tenant), v)
+}
+
+// mayComputeLookups leaves out the named keys that have another purpose and are not known to compute HMACs.
+func mayComputeLookups(tenant TenantView, v *keys.Version) bool {
+	k := tenant.NamedKey(v.KeyName)
+	return k == nil || k.Purpose == keys.PurposeMAC || entity.LastLookup(tenant, v) != 0
+}
+
+// servesLookups reports whether a version, which may be nil, may have served a lookup within the quiet period.
+func (b *Base) servesLookups(view View, v *keys.Version) bool {
+	return LookupsSince(view, v, b.lookupPeriodStart())
+}
+
+func (b *Base) lookupPeriodStart() time.Time { return b.Clock().Earliest().Add(-loss.QuietPeriod) }
+
+func (b *Base) movedLookups(view View, v *keys.Version, name string) loss.Risk {
 	return loss.Risk{
-		Evidence: lookupEvidence(tenant, v, name) + ", and a new version would make them miss the stored rows",
+		Evidence: b.lookupEvidence(view, v, name) + ", and a new version would make them miss the stored rows",
 		SafeWay:  safeWayToMoveLookups,
 	}
 }
 
-func lookupEvidence(tenant TenantView, v *keys.Version, name string) string {
-	at := time.UnixMilli(entity.LastLookup(tenant, v)).UTC().Format(time.RFC3339)
-	return name + " serves lookups (HMACs or convergent ciphertexts without a named version, as late as " + at + ")"
+func (b *Base) lookupEvidence(view View, v *keys.Version, name string) string {
+	const lookups = "lookups (HMACs or convergent ciphertexts without a named version"
+	format := func(at int64) string { return time.UnixMilli(at).UTC().Format(time.RFC3339) }
+
+	if lookupRecordedSince(view, v, b.lookupPeriodStart()) {
+		return name + " serves " + lookups + ", most recently at " + format(entity.LastLookup(view.Tenant(v.Tenant), v)) + ")"
+	}
+	return name + " may serve " + lookups + "; the evidence is missing, because this site was restored from an older " +
+		"backup at " + format(view.Cluster().CreatedAt) + ")"
 }

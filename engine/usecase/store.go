@@ -107,7 +107,7 @@ type View interface {
 	LabelInUse(label string) bool
 	// HSMOnlyVersions lists the resident and adopted versions of all tenants.
 	HSMOnlyVersions() []keys.TenantVersion
-	// VersionsNearMessageLimit lists the active versions of all tenants that have reached keys.WarnAt.
+	// VersionsNearMessageLimit lists the active and the kept convergent versions of all tenants that have reached keys.WarnAt.
 	VersionsNearMessageLimit() []*keys.Version
 	// TryApproved returns the outcome that an approval request's command would have at the given time in Unix
 	// milliseconds. It changes nothing.

@@ -7,12 +7,11 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/usecase"
 )
 
 const (
-	// staleLookup is the age from which a version's committed lookup time is replaced without waiting for FlushUsage.
-	staleLookup = 24 * time.Hour
-	// lookupCheckInterval is how often a node reads that time, and so how often it repeats a commit that failed.
+	// lookupCheckInterval is how often a node reads a version's committed lookup time, and repeats a failed commit.
 	lookupCheckInterval = 5 * time.Second
 	// lookupCommitTimeout limits how long that commit delays a request.
 	lookupCommitTimeout = time.Second
@@ -36,7 +35,7 @@ func (s *Service) NoteLookup(ctx context.Context, counter *UsageCounter, v *keys
 	}
 
 	view := s.store.View()
-	if now-entity.LastLookup(view.Tenant(v.Tenant), v) < staleLookup.Milliseconds() {
+	if now-entity.LastLookup(view.Tenant(v.Tenant), v) < usecase.LookupTimeLag.Milliseconds() {
 		return
 	}
 

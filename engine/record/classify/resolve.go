@@ -2,6 +2,7 @@ package classify
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -350,5 +351,6 @@ func listWithNoun(one, many string, items []string) string {
 
 // IsRotationPeriod reports whether some classification yields a key rotation period, in days.
 func IsRotationPeriod(days uint32) bool {
-	return days == 30 || days == frameworkDays || days == 180 || days == 365
+	yields := func(s Sensitivity) bool { return profileFor(s).rotation == days }
+	return days == frameworkDays || slices.ContainsFunc(sensitivities, yields)
 }

@@ -1,8 +1,6 @@
 package entity
 
 import (
-	"cmp"
-
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/keys"
 )
@@ -15,8 +13,45 @@ type LookupRecords interface {
 	Usage(keyID string) *keys.Usage
 }
 
-// LookupVersion returns the ID of the version that serves the lookups of the context's own key.
-func (c *Context) LookupVersion() string { return cmp.Or(c.LookupKey, c.ActiveKey) }
+// VersionsByID finds a tenant's key versions.
+type VersionsByID interface {
+	Version(id string) *keys.Version
+}
+
+// Keeps reports whether a rotation has kept v for the context's lookups. Both may be nil.
+func (c *Context) Keeps(v *keys.Version) bool { return c != nil && v != nil && c.LookupKey == v.ID }
+
+// UsesKept reports whether v is kept and has not been retired, by a minimum version or a destruction. A suspended or
+// compromised version is not retired: its lookups fail, because another version's results would silently miss every row.
+func (c *Context) UsesKept(v *keys.Version) bool {
+	if !c.Keeps(v) {
+		return false
+	}
+
+	blocked := v.Number < c.MinimumVersion || c.Transit != nil && v.Number < c.Transit.MinEncryption
+	destroyed := v.DestroyAt != 0 || v.State == keys.Destroyed
+	return !blocked && !destroyed
+}
+
+// KeptVersion returns the replaced version that serves the lookups of the context's own key. It returns nil if the active
+// version serves them, or if c is nil.
+func (c *Context) KeptVersion(tenant VersionsByID) *keys.Version {
+	if c == nil || c.LookupKey == "" {
+		return nil
+	}
+	if v := tenant.Version(c.LookupKey); c.UsesKept(v) {
+		return v
+	}
+	return nil
+}
+
+// LookupVersion returns the version that serves the lookups of the context's own key.
+func (c *Context) LookupVersion(tenant VersionsByID) *keys.Version {
+	if kept := c.KeptVersion(tenant); kept != nil {
+		return kept
+	}
+	return tenant.Version(c.ActiveKey)
+}
 
 // HasDefaultSchedule reports whether RotationDays may come from a data classification, and not from a user. Records from
 // before cluster protocol version 9 do not tell, and clients repeat the period when they change the classification. So

@@ -75,7 +75,7 @@ func (s *Service) deactivationStep(c command.SetVersionState) lookupStep {
 	if v == nil || c.State != keys.Deactivated {
 		return lookupStep{}
 	}
-	if owner := tenant.Context(v.Context); owner != nil && owner.LookupKey == v.ID { // it resumes after a suspension
+	if tenant.Context(v.Context).Keeps(v) { // it resumes after a suspension
 		return lookupStep{}
 	}
 	return endOf(v)
@@ -104,8 +104,8 @@ func (s *Service) lookupRisks(ctx context.Context, c *usecase.Call, step lookupS
 	// Another node may have just committed the first lookup. If the barrier fails, so does the commit.
 	_ = s.base.BarrierOnce(ctx, c)
 
-	tenant := s.store.View().Tenant(step.tenant)
-	v := usecase.LookupVersionOf(tenant, step.context, step.keyName)
+	view := s.store.View()
+	v := usecase.LookupVersionOf(view.Tenant(step.tenant), step.context, step.keyName)
 	if v == nil {
 		return nil
 	}
@@ -114,5 +114,5 @@ func (s *Service) lookupRisks(ctx context.Context, c *usecase.Call, step lookupS
 	if !affected {
 		return nil
 	}
-	return s.base.VersionLookupRisks(tenant, v, step.moves)
+	return s.base.VersionLookupRisks(view, v, step.moves)
 }

@@ -1,29 +1,40 @@
 package contexts
 
 import (
+	"time"
+
+	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
 // HasLookups reports whether an unattended rotation of a context must leave its lookups on their version.
 //
-// The age of the last lookup does not matter here. Keeping a version costs nothing, and a site that was down or was
-// restored from an old backup has no recent evidence when its schedules fall due.
-func HasLookups(tenant usecase.TenantView, c *entity.Context) bool {
-	return c.LookupKey != "" || entity.LastLookup(tenant, tenant.Version(c.ActiveKey)) != 0
+// The quiet period counts back from when the rotation became due, so neither downtime nor a wait ages the evidence.
+func HasLookups(view usecase.View, c *entity.Context, now time.Time) bool {
+	tenant := view.Tenant(c.Tenant)
+
+	due := now
+	period := keyref.TransitKey{Context: c}.RotationPeriod()
+	if active := tenant.Version(c.ActiveKey); active != nil && period > 0 {
+		due = time.UnixMilli(min(active.CreatedAt+period.Milliseconds(), now.UnixMilli()))
+	}
+
+	return usecase.LookupsSince(view, c.LookupVersion(tenant), due.Add(-loss.QuietPeriod-usecase.LookupTimeLag))
 }
 
-// keepsLookups returns command.RotateContext.KeepLookups for a rotation that nobody asked for.
+// keepsLookups returns command.RotateContext.KeepLookups for a rotation by a default schedule or by count.
 func (s *Service) keepsLookups(c *entity.Context) bool {
 	view := s.store.View()
-	tenant := view.Tenant(c.Tenant)
-	if !view.Cluster().Since9() || !HasLookups(tenant, c) {
+	if !view.Cluster().Since9() || !HasLookups(view, c, s.base.Clock().Earliest()) {
 		return false
 	}
 
 	// A master key rotation that awaits this key would miss the kept version afterward.
 	now := s.base.Clock().Timestamp().UnixMilli()
-	return !usecase.ReplacedWithMasterKey(view.MasterKeys(), view.Generation(c.Tenant), tenant.Version(c.ActiveKey), now)
+	active := view.Tenant(c.Tenant).Version(c.ActiveKey)
+	return !usecase.ReplacedWithMasterKey(view.MasterKeys(), view.Generation(c.Tenant), active, now)
 }
 
 // setsSchedule returns the value of ScheduleSet after spec is applied to a record. Clients repeat the current period in

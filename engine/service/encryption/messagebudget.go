@@ -83,13 +83,13 @@ func (s *Service) SpendMessage(ctx context.Context, v *keys.Version) error {
 	if m.remaining.Add(-1) >= 0 { // another call refilled the budget
 		return nil
 	}
-	selected := v.State == keys.Deactivated // by a transit request's key_version
+	selected := v.State == keys.Deactivated // by a transit request's key_version, or kept for lookups
 	out, err := s.store.Propose(ctx, command.LeaseUsage{Key: v.ID, Count: budgetBlock, Superseded: selected})
 	if err != nil {
 		return err
 	}
 
-	if out.Total >= keys.RotateAt && s.isConvergent(v) && s.mayEncrypt(v) {
+	if out.Total >= keys.RotateAt && s.isConvergent(v) && (selected || s.mayEncrypt(v)) {
 		m.remaining.Store(budgetBlock - 1) // even if the count has stopped at the limit
 		return nil
 	}

@@ -144,8 +144,7 @@ func (s *Service) ResumeVersion(ctx context.Context, c *usecase.Call, keyID, rea
 			state = keys.Active
 		}
 
-		owner := tenant.Context(v.Context)
-		keptForLookups := owner != nil && owner.LookupKey == v.ID
+		keptForLookups := tenant.Context(v.Context).Keeps(v)
 		return command.SetVersionState{
 			Tenant: v.Tenant, Key: v.ID, State: state, At: s.now().UnixMilli(), Reason: reason,
 			Resume: (v.Certified || keptForLookups) && state == keys.Deactivated,

@@ -46,6 +46,7 @@ func (h *rotationHorizon) holds(now clock.Reading) bool {
 // resumed, because a new version would defeat the suspension.
 type rotationCheck struct {
 	round    *taskRound
+	view     usecase.View
 	tenant   usecase.TenantView
 	enabled  bool
 	replaced func(active *keys.Version) bool // may be nil
@@ -64,7 +65,7 @@ func (r *taskRound) newRotationCheck(view usecase.View, tenant string) *rotation
 
 	now := r.clock.Timestamp().UnixMilli() // the creation time that a new version would get
 	k := &rotationCheck{
-		round: r, tenant: view.Tenant(tenant), enabled: t.Status == entity.Enabled,
+		round: r, view: view, tenant: view.Tenant(tenant), enabled: t.Status == entity.Enabled,
 		replaced: replacedMasterKeys(view, tenant, now),
 		horizon:  rotationHorizon{from: r.clock.Earliest().UnixMilli(), until: math.MaxInt64, activation: math.MaxInt64},
 

@@ -37,7 +37,7 @@ func (k *rotationCheck) awaitsBackup() bool {
 
 // awaitsUpgrade reports whether a context's rotation by age waits because it would change a lookup, and counts it.
 func (k *rotationCheck) awaitsUpgrade(c *entity.Context) bool {
-	waits := !k.keepsLookups && c.HasDefaultSchedule() && contexts.HasLookups(k.tenant, c)
+	waits := !k.keepsLookups && c.HasDefaultSchedule() && contexts.HasLookups(k.view, c, k.round.clock.Earliest())
 	if waits {
 		k.horizon.waiting[forUpgrade]++
 	}

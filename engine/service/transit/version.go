@@ -74,9 +74,9 @@ func olderVersion(p *keyuse.Plan, number uint32) (*keys.Version, error) {
 
 // spendTransitMessage counts a message in the transit format against its version's limit.
 func (s *Service) spendTransitMessage(ctx context.Context, p *keyuse.Plan, v *keys.Version) error {
-	if v.ID != p.Active.ID && p.TransitKey().Properties().Convergent {
-		// An older version serves lookups, which repeat earlier messages and so use no new nonces. Counting them would
-		// eventually block all lookups, and a rotation would not help.
+	current := v.ID == p.Active.ID || p.Context.Keeps(v)
+	if !current && p.TransitKey().Properties().Convergent {
+		// Requests name an older version to find stored rows. They repeat earlier messages, and so use no new nonces.
 		return nil
 	}
 	return s.encryption.SpendMessage(ctx, v)

@@ -1,0 +1,172 @@
+package transit_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"cryptoserve/engine"
+	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/transit"
+)
+
+func (w lookupFixture) forceMinimum(number uint32) {
+	w.T.Helper()
+	w.Check(testbed.Second(w.Engine.KeyVersions.SetContextMinimum(w.T.Context(), testbed.Forced(w.Owner()), lookupKey, number)))
+}
+
+func (w lookupFixture) forceDestruction(id string) {
+	w.T.Helper()
+	w.Check(testbed.Second(w.Engine.KeyVersions.DestroyVersion(w.T.Context(), testbed.Forced(w.Owner()), id, "why", nil)))
+}
+
+// wantComputed checks which version computes a lookup.
+func (w lookupFixture) wantComputed(prefix string) {
+	w.T.Helper()
+	if got := w.lookUp(); !strings.HasPrefix(got, prefix) {
+		w.T.Fatalf("got %s, want the prefix %s", got, prefix)
+	}
+}
+
+func TestLookupsThatEndedAreNotKept(t *testing.T) {
+	t.Parallel()
+	for _, version := range []uint32{8, 9} {
+		forEachLookup(t, version, func(_ *testing.T, w lookupFixture) {
+			w.EditContext(lookupKey, func(c *entity.Context) { c.RotationDays = 90 })
+			w.lookUp()
+			w.pass(91)
+			w.want(2, 2)
+		})
+	}
+
+	forEachLookup(t, 9, func(_ *testing.T, w lookupFixture) {
+		w.keepFirstVersion()
+		w.pass(30)
+		w.want(3, 1)
+		w.pass(30)
+		w.want(4, 4)
+	})
+}
+
+func TestLateRotationKeepsLookups(t *testing.T) {
+	t.Parallel()
+	forEachLookup(t, 9, func(_ *testing.T, w lookupFixture) {
+		w.lookUp()
+		w.pass(200)
+		w.want(2, 1)
+	})
+}
+
+func TestLookupsLeaveARetiredVersion(t *testing.T) {
+	t.Parallel()
+	forEachLookup(t, 9, func(t *testing.T, w lookupFixture) {
+		kept, _ := w.keepFirstVersion()
+		operations := w.VersionOperations(w.Owner)
+		minEncryption := func(number uint32) {
+			w.Propose(command.ConfigureTransitKey{Tenant: w.Tenant, Context: lookupKey, MinEncryption: &number})
+		}
+
+		for _, step := range []struct{ retire, undo func() }{
+			{func() { w.forceMinimum(2) }, func() { w.forceMinimum(0) }},
+			{func() { minEncryption(2) }, func() { minEncryption(0) }},
+			{func() { w.forceDestruction(kept) }, func() { w.Check(operations["cancel"](kept)) }},
+		} {
+			step.retire()
+			w.want(2, 2)
+			w.wantComputed("vault:v2:")
+			testbed.WantError(t, w.rotate(w.Owner()), fault.Conflict, "version 2 of "+lookupKey+" "+lookupsText)
+
+			step.undo()
+			w.want(2, 1)
+			w.wantComputed("vault:v1:")
+		}
+
+		w.forceMinimum(2)
+		w.pass(31)
+		w.forceMinimum(0)
+		w.want(3, 2)
+	})
+}
+
+func TestLookupsLeaveAnErasedVersion(t *testing.T) {
+	t.Parallel()
+	forEachLookup(t, 9, func(_ *testing.T, w lookupFixture) {
+		kept, _ := w.keepFirstVersion()
+		w.forceDestruction(kept)
+		w.Propose(command.DestroyVersion{Tenant: w.Tenant, Key: kept, At: w.Version(kept).DestroyAt})
+		w.wantComputed("vault:v2:")
+	})
+}
+
+func TestRestoreSeesThatLookupsLeftARetiredVersion(t *testing.T) {
+	t.Parallel()
+	w := newLookupFixture(t, 9, false)
+	w.keepFirstVersion()
+
+	v, err := w.Engine.Contexts.NextVersion(t.Context(), w.Store.View().Tenant(w.Tenant).Context(lookupKey))
+	w.Check(err)
+	lost := w.ForkedBackup(command.RotateContext{Version: *v, KeepLookups: true})
+
+	w.forceMinimum(2)
+	w.lookUp()
+	w.RestoreState(lost)
+	w.wantComputed("vault:v2:")
+}
+
+// restoredFrom makes the fixture's keys older than a site restore from a backup of the given age.
+func restoredFrom(age time.Duration) testbed.Option {
+	return testbed.CreatedWith(func(c *entity.Cluster) {
+		c.CreatedAt += time.Hour.Milliseconds()
+		c.RestoredFrom = []string{backupfile.NewID(time.UnixMilli(c.CreatedAt).Add(-age), [8]byte{})}
+	})
+}
+
+func TestInvariant27LookupsAfterAnOldBackupAreUnknown(t *testing.T) {
+	t.Parallel()
+	w := newLookupFixture(t, 9, false, restoredFrom(10*testbed.Day))
+	testbed.WantError(t, w.rotate(w.Owner()), fault.Conflict, "restored")
+
+	w.pass(31)
+	w.want(2, 1)
+	w.Check(w.rotate(w.Owner()))
+
+	recent := newLookupFixture(t, 9, false, restoredFrom(2*time.Hour))
+	recent.Check(recent.rotate(recent.Owner()))
+}
+
+func TestKeptConvergentVersionIsCounted(t *testing.T) {
+	t.Parallel()
+	w := newLookupFixture(t, 9, true, func(c *engine.Config) { testbed.WithCluster(t, c) })
+	kept, stored := w.keepFirstVersion()
+
+	for _, step := range []struct {
+		count  uint64
+		notice string
+	}{
+		{keys.WarnAt, membership.CodeMessageLimitNear},
+		{keys.RotateAt, membership.CodeConvergentKeyOverused},
+		{keys.GCMRandomNonceLimit, membership.CodeConvergentKeyOverused},
+	} {
+		w.Propose(command.LeaseUsage{Key: kept, Count: step.count - 1 - w.Version(kept).Leased, Superseded: true})
+
+		request := transit.Request{Key: lookupKey, Data: []byte("a"), Context: []byte("c")}
+		out, err := w.SecondEngine().Transit.Encrypt(t.Context(), w.Call(), &request) // has no messages reserved
+		if err != nil || string(out.Data) != stored {
+			t.Fatalf("after %d messages: got %s, %v; want %s", step.count, out.Data, err, stored)
+		}
+		if w.NoticeOf(step.notice) == nil {
+			t.Fatalf("after %d messages: %s is not reported", step.count, step.notice)
+		}
+	}
+
+	w.forceMinimum(2)
+	if n := w.NoticeOf(membership.CodeConvergentKeyOverused); n != nil {
+		t.Errorf("a retired version is reported: %+v", n)
+	}
+}
