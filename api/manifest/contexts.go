@@ -85,6 +85,7 @@ func (p *planner) updateContext(stored wire.Context, c Context, fields []FieldCh
 		},
 	}
 	if c.Algorithm != stored.Algorithm || c.Format != stored.Format {
+		update.rotates = true
 		update.Notes = []string{"creates a new key version; existing data remains decryptable"}
 	}
 	p.add(update)

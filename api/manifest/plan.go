@@ -61,6 +61,7 @@ type Change struct {
 	needs    rbac.Action
 	force    bool              // see Plan.Force
 	previews []wire.ActRequest // destructive operations whose effects the server can predict
+	rotates  bool              // gives the context a new key version, which the loss guard may reject
 	run      func(context.Context, *Change) error
 	// putBack, if set, recreates what an earlier change has deleted to make room for this one. It reports whether it did.
 	putBack func(context.Context) (bool, error)
@@ -274,6 +275,29 @@ func (p *Plan) Effects(ctx context.Context) (effects []string, err error) {
 		}
 	}
 	return effects, nil
+}
+
+// PreviewRotations replaces the notes of each change that creates a key version with the server's prediction, which includes
+// the loss guard's verdict.
+func (p *Plan) PreviewRotations(ctx context.Context) error {
+	for _, c := range p.Changes {
+		if !c.rotates {
+			continue
+		}
+
+		predicted, err := read(ctx, func(ctx context.Context) (wire.ActPlan, error) {
+			return p.client.PlanAct(ctx, wire.ActRequest{Act: string(rbac.RotateContext), Target: c.Name})
+		})
+		switch {
+		case errors.Is(err, client.ErrForbidden):
+			c.Notes = append(c.Notes, "not checked for lookups, because you may not rotate the key")
+		case err != nil:
+			return fmt.Errorf("preview %q: %w", c.Title(), err)
+		default:
+			c.Notes = predicted.Effects
+		}
+	}
+	return nil
 }
 
 // CheckPermissions returns an error if the caller's roles do not allow one of the planned changes.

@@ -69,6 +69,9 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 		return err
 	}
 	if o.dryRun {
+		if err := plan.PreviewRotations(cmd.Context()); err != nil {
+			return err
+		}
 		return a.showApplyResult(o, plan, plan.Count(manifest.Planned) > 0, plan.Changes)
 	}
 	if err := plan.CheckPermissions(cmd.Context()); err != nil {
