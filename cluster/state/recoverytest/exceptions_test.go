@@ -74,6 +74,11 @@ var exceptions = []struct {
 		want, got := describe(d.want).deadline, describe(d.got).deadline
 		return want != 0 && (got >= want || got != 0 && d.backup.restored > 0)
 	}},
+	{reason: "a postponement saves the date that a record from before version 9 had", fields: "*.Destruction.Due",
+		onlyIf: func(d difference) bool {
+			want, _ := firstField(d.want, "Destruction").(keys.Destruction)
+			return want.Due == 0 && describe(d.want).deadline != 0
+		}},
 	{reason: "the restore repeats the destruction of a combined record", fields: "Secret.KMIP.DestroyedAt",
 		onlyIf: func(d difference) bool {
 			destroyed := func(record any) bool { return record.(*entity.Secret).KMIP.Destroyed() }

@@ -145,7 +145,13 @@ var keyCommands = []generator{
 	func(g *gen) command.Command { return destroyStep(g, g.version()) },
 	func(g *gen) command.Command {
 		c := g.context()
-		return command.RotateContext{Version: g.contextVersion(c, c.NextVersion())}
+		keep := g.site.view().Cluster().Since9() && g.IntN(2) == 0
+		return command.RotateContext{Version: g.contextVersion(c, c.NextVersion()), KeepLookups: keep}
+	},
+	func(g *gen) command.Command { // schedules a destruction, or forces a scheduled one
+		g.require(g.site.view().Cluster().Since9())
+		v := pick(g, "versions", func(v *keys.Version) bool { return v.State.MayBecome(keys.Destroyed) })
+		return command.ScheduleDestruction{Tenant: v.Tenant, Key: v.ID, At: g.now, Wait: day, Force: true}
 	},
 	func(g *gen) command.Command {
 		o := g.key()
