@@ -11061,6 +11061,7 @@ components:
               created_at: { type: string, format: date-time }
               destroy_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
               destroy_delay: { type: string, description: "Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
+              destroy_forced: { type: boolean, description: "The scheduled destruction is forced, so no use or attempt delays destroy_at." }
               contexts:
                 type: array
                 items:
@@ -12275,6 +12276,7 @@ components:
         deleted_at: { type: string, format: date-time }
         destroy_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
         destroy_delay: { type: string, description: "Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
+        destroy_forced: { type: boolean, description: "The scheduled destruction is forced, so no use or attempt delays destroy_at." }
         expires_at: { type: string, format: date-time, description: When the version is deleted automatically. }
         pruned: { type: boolean, description: "`max_versions` has scheduled the destruction." }
     ChangeSecretMetadataRequest:
@@ -12413,6 +12415,7 @@ components:
         destruction_reason: { type: string, description: Absent if a client destroyed the object. }
         erase_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
         erase_delay: { type: string, description: "Why erase_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
+        erase_forced: { type: boolean, description: "The scheduled destruction is forced, so no use or attempt delays erase_at." }
         erased: { type: boolean, description: The material and most attributes were erased permanently. }
         sensitive: { type: boolean, description: Clients cannot fetch the material. }
         not_extractable: { type: boolean, description: Clients cannot fetch the material. }
@@ -13831,6 +13834,7 @@ components:
         deactivated_at: { type: string, format: date-time }
         destroy_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
         destroy_delay: { type: string, description: "Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
+        destroy_forced: { type: boolean, description: "The scheduled destruction is forced, so no use or attempt delays destroy_at." }
         destroyed_at: { type: string, format: date-time }
         reason: { type: string, description: The reason for the current state. }
         protected: { type: integer, minimum: 0, description: "The number of operations that protected data, such as encrypting or signing, across all nodes. All usage counts and times are reported with a delay." }
@@ -13866,6 +13870,7 @@ components:
         deactivated_at: { type: string, format: date-time }
         destroy_at: { type: string, format: date-time, description: "When a scheduled destruction erases the material, unless it is needed again. It cannot be used in the meantime." }
         destroy_delay: { type: string, description: "Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise." }
+        destroy_forced: { type: boolean, description: "The scheduled destruction is forced, so no use or attempt delays destroy_at." }
         destroyed_at: { type: string, format: date-time }
         reason: { type: string, description: The reason for the current state. }
         protected: { type: integer, minimum: 0, description: "The number of operations that protected data, such as encrypting or signing, across all nodes. All usage counts and times are reported with a delay." }
@@ -14251,6 +14256,8 @@ components:
         schedule: { $ref: "#/components/schemas/BackupSchedule" }
         rotation: { $ref: "#/components/schemas/RotateMasterKeyRequest" }
         abandon: { type: boolean, description: Whether a retirement keeps the master key in the HSMs. }
+        lose_backups: { type: boolean, description: Whether a retirement is forced although backups may need the master key. }
+        delete_inherited: { type: boolean, description: Whether a retirement deletes a master key that another cluster may have created. }
         node: { type: string, description: The ID of the node whose certificate is to change. }
         digest: { type: string, description: The digest of the certificate chain to install. }
         resource_name: { type: string, description: "The resource with user names in place of IDs, for display. Set only for the kind approvers." }
@@ -15151,7 +15158,9 @@ components:
       properties:
         lose_backups:
           type: boolean
-          description: Deletes the master key even if backups require it or might require it.
+          description: >-
+            Forces the retirement even if backups require the master key or might require it. Under dual control, both
+            operators must send it.
         delete_inherited:
           type: boolean
           description: Confirms the deletion of a master key that another cluster created, or may have.

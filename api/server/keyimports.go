@@ -93,6 +93,7 @@ func (s *Server) listLegacyImports(x *exchange) error {
 			Master: info.Master.Number, CreatedAt: formatUnixMilli(info.Master.CreatedAt),
 			Contexts:  make([]wire.LegacyContext, 0, len(info.Contexts)),
 			DestroyAt: formatOptionalTime(info.Erasure.At), DestroyDelay: info.Erasure.Delays.String(),
+			DestroyForced: info.Erasure.Forced,
 		}
 		for _, c := range info.Contexts {
 			one.Contexts = append(one.Contexts, wire.LegacyContext{

@@ -100,7 +100,8 @@ func wireKMIPObjectSummary(d kmipobjects.Details) wire.KMIPObject {
 		CompromisedAt: formatOptionalTime(d.CompromisedAt), RevocationMessage: d.RevocationMessage,
 		DestroyedAt: formatOptionalTime(d.DestroyedAt), DestructionReason: d.Reason,
 		EraseAt: formatOptionalTime(d.Erasure.At), EraseDelay: d.Erasure.Delays.String(),
-		Erased: d.Erased, Sensitive: d.Sensitive, NotExtractable: d.NotExtractable, ProcessStartAt: formatOptionalTime(d.ProcessStartAt),
+		EraseForced: d.Erasure.Forced,
+		Erased:      d.Erased, Sensitive: d.Sensitive, NotExtractable: d.NotExtractable, ProcessStartAt: formatOptionalTime(d.ProcessStartAt),
 	}
 	for _, l := range d.Locks {
 		out.Locks = append(out.Locks, wire.KMIPLock{

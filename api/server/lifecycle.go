@@ -150,5 +150,6 @@ func wireVersion(info keyversions.VersionInfo) wire.Version {
 		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
 		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable, Storage: info.Record.Storage(),
 		Certified: info.Certified, DestroyDelay: info.Erasure.Delays.String(), Warning: info.Warning,
+		DestroyForced: info.Erasure.Forced,
 	}
 }

@@ -214,7 +214,7 @@ func wireSecretMetadata(m secrets.Metadata) wire.SecretMetadata {
 		out.Versions = append(out.Versions, wire.SecretVersion{
 			Version: v.Number, State: state, Bytes: v.Size, CreatedBy: v.CreatedBy,
 			CreatedAt: formatOptionalTime(v.CreatedAt), DeletedAt: formatOptionalTime(v.DeletedAt),
-			DestroyAt: formatOptionalTime(erasure.At), DestroyDelay: erasure.Delays.String(),
+			DestroyAt: formatOptionalTime(erasure.At), DestroyDelay: erasure.Delays.String(), DestroyForced: erasure.Forced,
 			ExpiresAt: formatOptionalTime(v.ExpiresAt), Pruned: v.Pruned,
 		})
 	}

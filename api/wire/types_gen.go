@@ -1205,6 +1205,8 @@ type LegacyImport struct {
 	DestroyAt string `json:"destroy_at,omitempty"`
 	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
 	DestroyDelay string `json:"destroy_delay,omitempty"`
+	// The scheduled destruction is forced, so no use or attempt delays destroy_at.
+	DestroyForced bool `json:"destroy_forced,omitempty"`
 }
 
 // LegacyContext is used in LegacyImport.Contexts.
@@ -2353,6 +2355,8 @@ type SecretVersion struct {
 	DestroyAt string `json:"destroy_at,omitempty"`
 	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
 	DestroyDelay string `json:"destroy_delay,omitempty"`
+	// The scheduled destruction is forced, so no use or attempt delays destroy_at.
+	DestroyForced bool `json:"destroy_forced,omitempty"`
 	// When the version is deleted automatically. An RFC 3339 time.
 	ExpiresAt string `json:"expires_at,omitempty"`
 	// max_versions has scheduled the destruction.
@@ -2505,6 +2509,8 @@ type KMIPObject struct {
 	EraseAt string `json:"erase_at,omitempty"`
 	// Why erase_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
 	EraseDelay string `json:"erase_delay,omitempty"`
+	// The scheduled destruction is forced, so no use or attempt delays erase_at.
+	EraseForced bool `json:"erase_forced,omitempty"`
 	// The material and most attributes were erased permanently.
 	Erased bool `json:"erased,omitzero"`
 	// Clients cannot fetch the material.
@@ -3836,6 +3842,8 @@ type Version struct {
 	DestroyAt string `json:"destroy_at,omitempty"`
 	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
 	DestroyDelay string `json:"destroy_delay,omitempty"`
+	// The scheduled destruction is forced, so no use or attempt delays destroy_at.
+	DestroyForced bool `json:"destroy_forced,omitempty"`
 	// An RFC 3339 time.
 	DestroyedAt string `json:"destroyed_at,omitempty"`
 	// The reason for the current state.
@@ -4360,6 +4368,10 @@ type ClusterRequest struct {
 	Rotation  *RotateMasterKeyRequest `json:"rotation,omitempty"`
 	// Whether a retirement keeps the master key in the HSMs.
 	Abandon bool `json:"abandon,omitempty"`
+	// Whether a retirement is forced although backups may need the master key.
+	LoseBackups bool `json:"lose_backups,omitempty"`
+	// Whether a retirement deletes a master key that another cluster may have created.
+	DeleteInherited bool `json:"delete_inherited,omitempty"`
 	// The ID of the node whose certificate is to change.
 	Node string `json:"node,omitempty"`
 	// The digest of the certificate chain to install.
@@ -5120,7 +5132,8 @@ type WaiveStandbysRequest struct {
 
 // RetireMasterKeyRequest is the request body of DELETE /api/v1/cluster/master-keys/{generation}.
 type RetireMasterKeyRequest struct {
-	// Deletes the master key even if backups require it or might require it.
+	// Forces the retirement even if backups require the master key or might require it. Under dual control, both
+	// operators must send it.
 	LoseBackups bool `json:"lose_backups,omitempty"`
 	// Confirms the deletion of a master key that another cluster created, or may have.
 	DeleteInherited bool `json:"delete_inherited,omitempty"`

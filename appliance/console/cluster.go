@@ -357,7 +357,9 @@ func certificatesPage(v *request) (*page, error) {
 
 // canRetire reports whether the console offers to retire a master key. It never offers the cluster's first master key
 // (generation 1), an active master key or one that is already retired.
-func canRetire(g *wire.MasterKey) bool { return g.Generation > 1 && !g.Protects && g.RetiredAt == "" }
+func canRetire(g *wire.MasterKey) bool {
+	return g.Generation > 1 && g.ActiveAt != "" && !g.Protects && g.RetiredAt == ""
+}
 
 // replacedMasterKeySections lists what still needs each superseded master key, and what each replaced one still yields.
 func replacedMasterKeySections(v *request, keys *wire.MasterKeys) []section {

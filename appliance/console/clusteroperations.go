@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -328,25 +329,12 @@ var clusterOperations = []*operation{
 		name: "retire-master-key", permission: rbac.RetireMasterKey, label: "Retire master key", title: "Retire a previous master key",
 		button: "Retire master key", planName: "cluster.master-key-retire", command: "cryptoserve cluster retire-master-key GENERATION --yes", notice: "The nodes are deleting the master key from their HSMs.",
 		returnURL: func(string) string { return pageURL("master-keys") },
-		plan: func(v *request, _ string) ([]string, error) {
-			keys, err := v.masterKeys()
-			if err != nil {
-				return nil, err
-			}
-			lines := []string{"Every node permanently deletes the retired master key from its HSM. You cannot " +
-				"retire the cluster's first master key or an active master key."}
-			for i := range keys.Generations {
-				if g := &keys.Generations[i]; canRetire(g) {
-					lines = append(lines, neededBy(g))
-				}
-			}
-			return lines, nil
-		},
+		plan:      retirementLines,
 		fields: func(v *request, _ string) ([]field, error) {
 			generation, err := generationField(v, canRetire)
 			return []field{
 				generation,
-				{Name: "lose", Label: "Retire the key even if backups may depend on it", Kind: checkboxField},
+				{Name: "lose", Label: "Force: proceed even if backups may need the key", Kind: checkboxField},
 				{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
 				{Name: "abandon", Label: "Abandon the key instead: do not delete it from any HSM, and accept that " +
 					"it may be lost", Kind: checkboxField},
@@ -412,11 +400,38 @@ func warningSections(warnings []string) []section {
 	return []section{{Alerts: []alert{{Level: "warn", Lines: lines}}}}
 }
 
+// retirementLines previews the retirement of each generation that the form offers. Shared effects appear once.
+func retirementLines(v *request, _ string) ([]string, error) {
+	keys, err := v.masterKeys()
+	if err != nil {
+		return nil, err
+	}
+
+	lines := []string{"You cannot retire the cluster's first master key, or an active or pending one."}
+	for i := range keys.Generations {
+		g := &keys.Generations[i]
+		if !canRetire(g) {
+			continue
+		}
+
+		effects, err := planEffects(v, "cluster.master-key-retire", strconv.FormatUint(uint64(g.Generation), 10))
+		if err != nil {
+			return nil, err
+		}
+		for _, effect := range effects {
+			if !slices.Contains(lines, effect) {
+				lines = append(lines, effect)
+			}
+		}
+	}
+	return lines, nil
+}
+
 // neededBy describes the objects that still depend on a master key.
 func neededBy(g *wire.MasterKey) string {
 	name := "Master key " + strconv.FormatUint(uint64(g.Generation), 10)
 	if len(g.NeededBy) == 0 {
-		return name + " is unused."
+		return name + " protects nothing in the cluster, but backups may need it."
 	}
 	var what []string
 	for _, n := range g.NeededBy {

@@ -97,10 +97,7 @@ var clusterRequestOperations = []*operation{
 	approveOperation("restore", rbac.RestoreBackup, []field{reasonField(true)}, approveRestore),
 	approveOperation("dismissal", rbac.DismissBackup, []field{reasonField(true)}, approveDismissal),
 	approveOperation("retention", rbac.SetBackupSchedule, nil, approveRetention),
-	approveOperation("retirement", rbac.RetireMasterKey, []field{
-		{Name: "lose", Label: "Retire the key even if backups may depend on it", Kind: checkboxField},
-		{Name: "inherited", Label: "Delete the key even if another cluster created it", Kind: checkboxField},
-	}, approveRetirement),
+	approveOperation("retirement", rbac.RetireMasterKey, nil, approveRetirement),
 	approveOperation("reseal", rbac.RetireMasterKey, nil, approveReseal),
 	approveOperation("rotation", rbac.RotateMasterKey, nil, approveRotation),
 	{
@@ -155,9 +152,9 @@ func approveReseal(v *request, r *wire.ClusterRequest, _ formValues) (outcome, e
 	return outcome{}, err
 }
 
-func approveRetirement(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {
+func approveRetirement(v *request, r *wire.ClusterRequest, _ formValues) (outcome, error) {
 	retired, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{
-		LoseBackups: f.checked("lose"), DeleteInherited: f.checked("inherited"), Abandon: r.Abandon,
+		LoseBackups: r.LoseBackups, DeleteInherited: r.DeleteInherited, Abandon: r.Abandon,
 	})
 	return outcome{sections: retirementSections(&retired)}, err
 }

@@ -168,7 +168,7 @@ func versionsSection(v *request, all func(context.Context, *client.Page) iter.Se
 		now := stateCell(ver.State)
 		if ver.DestroyAt != "" && ver.DestroyedAt == "" {
 			now = cell{Text: "destruction scheduled for " + timeCell(ver.DestroyAt).Text, State: "warn"}
-			now.Note = erasureCell(ver.DestroyAt, ver.DestroyDelay).Note
+			now.Note = erasureCell(ver.DestroyAt, ver.DestroyDelay, ver.DestroyForced).Note
 		}
 		if ver.Certified {
 			now.Note = "certified"

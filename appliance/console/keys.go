@@ -93,7 +93,7 @@ func versionPage(v *request) (*page, error) {
 	p := &page{Title: "Key version " + ver.KeyID, Sections: []section{{Facts: []fact{
 		{"State", stateCell(ver.State)}, {"Context", linkCell(ver.Context, "contexts", ver.Context)}, {"Version", countCell(ver.Version)}, {"Algorithm", text(ver.Algorithm)},
 		{"Created", timeCell(ver.CreatedAt)}, {"Encrypt/sign operations", countCell(ver.Protected)}, {"Decrypt/verify operations", countCell(ver.Processed)}, {"Last decrypt/verify", timeCell(ver.LastProcessedAt)},
-		{"Reason for state", text(ver.Reason)}, {"Scheduled destruction", erasureCell(ver.DestroyAt, ver.DestroyDelay)},
+		{"Reason for state", text(ver.Reason)}, {"Scheduled destruction", erasureCell(ver.DestroyAt, ver.DestroyDelay, ver.DestroyForced)},
 	}}}}
 	if ver.Warning != "" {
 		p.Sections[0].Alerts = []alert{{Level: "warn", Lines: []string{ver.Warning}}}

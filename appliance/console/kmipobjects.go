@@ -66,13 +66,19 @@ func kmipObjectPage(v *request) (*page, error) {
 		}
 		return timeCell(at)
 	}
+	recoverable := date(o.EraseAt)
+	if o.EraseForced {
+		recoverable.Note = forcedErasure
+	}
+
 	facts := []fact{
 		{"Names", text(cmp.Or(clientText(o.Names...), "none"))}, {"Store", cell{Text: o.Store, URL: kmipStoreURL(o.Store)}},
 		{"Type", text(o.Type)}, {"State", kmipStateCell(&o)}, {"Algorithm", text(o.AlgorithmAndBits())},
 		{"Usage", listCell(o.Usage, "")}, {"Origin", text(o.Origin)}, {"Created", date(o.CreatedAt)}, {"Created by", subjectCell(v, nil, o.CreatedBy)},
 		{"Updated", date(o.UpdatedAt)}, {"Activation", date(o.ActivationAt)}, {"Deactivation", date(o.DeactivationAt)},
 		{"Compromised", date(o.CompromisedAt)}, {"Revocation message", text(clientText(o.RevocationMessage))},
-		{"Destroyed", date(o.DestroyedAt)}, {"Reason", text(o.DestructionReason)}, {"Recoverable until", date(o.EraseAt)},
+		{"Destroyed", date(o.DestroyedAt)}, {"Reason", text(o.DestructionReason)},
+		{"Recoverable until", recoverable},
 		{"Erasure delayed because", text(o.EraseDelay)},
 		{"Restrictions", listCell(o.ExportRestrictions(), "")},
 		{"Process start", date(o.ProcessStartAt)},

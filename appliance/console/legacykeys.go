@@ -57,7 +57,7 @@ func addLegacyImports(v *request, p *page) error {
 		}
 		t.Rows = append(t.Rows, []cell{
 			text(number), timeCell(l.CreatedAt), listCell(contexts, "none"), countCell(opened),
-			erasureCell(l.DestroyAt, l.DestroyDelay),
+			erasureCell(l.DestroyAt, l.DestroyDelay, l.DestroyForced),
 			{Buttons: v.buttons(number, offered...)},
 		})
 	}

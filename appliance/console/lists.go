@@ -208,7 +208,7 @@ func kmipObjectsPage(v *request) (*page, error) {
 		return []cell{
 			{Text: o.ID, URL: kmipObjectURL(o.ID), Note: shortNames(o.Names)}, {Text: o.Store, URL: kmipStoreURL(o.Store)},
 			{Text: o.Type, Note: o.AlgorithmAndBits()}, kmipStateCell(o), timeCell(o.CreatedAt),
-			erasureCell(o.EraseAt, o.EraseDelay),
+			erasureCell(o.EraseAt, o.EraseDelay, o.EraseForced),
 		}
 	})
 	f := v.nameFilter("objects")

@@ -96,7 +96,7 @@ func secretVersionsTable(v *request, m *wire.SecretMetadata) *table {
 		}
 		t.Rows = append(t.Rows, []cell{
 			countCell(ver.Version), state, sizeCell(int64(ver.Bytes)), timeCell(ver.CreatedAt), subjectCell(v, nil, ver.CreatedBy),
-			erasureCell(ver.DestroyAt, ver.DestroyDelay),
+			erasureCell(ver.DestroyAt, ver.DestroyDelay, ver.DestroyForced),
 			{Buttons: v.buttons(wire.SecretTarget(m.Store, m.Path, []uint32{ver.Version}, false), offered...)},
 		})
 	}

@@ -152,9 +152,11 @@ func (a *app) approveRestore(cmd *cobra.Command, r *wire.ClusterRequest) error {
 }
 
 func (a *app) approveRetirement(cmd *cobra.Command, r *wire.ClusterRequest) error {
-	retire := withArgs((*client.Client).RetireMasterKey, r.Resource, wire.RetireMasterKeyRequest{Abandon: r.Abandon})
+	retire := withArgs((*client.Client).RetireMasterKey, r.Resource, wire.RetireMasterKeyRequest{
+		Abandon: r.Abandon, LoseBackups: r.LoseBackups, DeleteInherited: r.DeleteInherited,
+	})
 	list, err := callLongRunning(cmd, a, "checking the backups", retire)
-	if errors.Is(err, client.ErrConflict) {
+	if errors.Is(err, client.ErrConflict) && !isLossRisk(err) {
 		return &hintError{err: err, hint: "if the error names a flag, add it to 'cryptoserve cluster retire-master-key " +
 			r.Resource + " --yes'"}
 	}

@@ -70,7 +70,10 @@ func clusterStatusView(s wire.Cluster, verbose bool) table {
 		view = slices.Concat(view, certificatesView(s), nodeHSMsView(s))
 	}
 	if explain {
-		view = slices.Concat(view, standbysView(s), backlogView(s.Backlog))
+		view = append(view, standbysView(s)...)
+	}
+	if explain || slices.ContainsFunc(s.Backlog, func(b wire.Backlog) bool { return b.Waiting > 0 }) {
+		view = append(view, backlogView(s.Backlog)...)
 	}
 
 	return view.addDualControl(s.DualControl, verbose)

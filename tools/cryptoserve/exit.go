@@ -157,8 +157,8 @@ func hintFor(err error) string {
 		}
 		return "see 'cryptoserve --help'"
 	case errors.As(err, &problem):
-		if problem.Reason != "" {
-			return "" // the detail of a rejected workload token already names the fix
+		if problem.Reason != "" || isLossRisk(err) {
+			return "" // the detail already names the fix
 		}
 		return cmp.Or(problemHints[problem.Code], routeHints[problem.Code])
 	case errors.Is(err, client.ErrCut):
@@ -173,9 +173,17 @@ func hintFor(err error) string {
 	}
 }
 
+// isLossRisk reports whether err comes from the loss guard, whose detail gives the evidence and the safe way.
+func isLossRisk(err error) bool {
+	return errors.Is(err, client.ErrConflict) && strings.Contains(err.Error(), "because data could be lost: ")
+}
+
 // withConflictHint adds a hint to a conflict error. The hint names a sibling of cmd that shows the current state:
 // 'status' or 'list', or 'master-key' for the master key commands.
 func withConflictHint(cmd *cobra.Command, err error) error {
+	if isLossRisk(err) {
+		return err
+	}
 	if _, done := errors.AsType[*hintError](err); done || !errors.Is(err, client.ErrConflict) || !cmd.HasParent() {
 		return err
 	}

@@ -90,7 +90,7 @@ names the changes that an owner can undo with 'cryptoserve kmip object unlock'.`
 	}, true, func(c *client.Client, ctx context.Context, p *client.Page) iter.Seq2[wire.KMIPObject, error] {
 		return c.AllKMIPObjects(ctx, filter, p)
 	}, []any{"ID", "STORE", "TYPE", "ALGORITHM", "STATE", "CREATED", "ERASE AT", "LOCKS", "NAMES"}, func(o wire.KMIPObject) []any {
-		eraseAt := erasureDate(o.EraseAt, o.EraseDelay)
+		eraseAt := erasureDate(o.EraseAt, o.EraseDelay, o.EraseForced)
 		return []any{o.ID, o.Store, o.Type, o.AlgorithmAndBits(), o.State, o.CreatedAt, eraseAt, o.LockCauses(), o.Names}
 	})
 	cmd.Flags().StringVar(&filter.Store, "store", "", "list only the objects in the store with this `name`")
@@ -106,7 +106,7 @@ func kmipObjectView(o wire.KMIPObject) table {
 		addIfSet("deactivation", o.DeactivationAt).addIfSet("compromised", o.CompromisedAt).
 		addIfSet("revocation message", o.RevocationMessage).addIfSet("destroyed", o.DestroyedAt).
 		addIfSet("reason", o.DestructionReason).addIfSet("erase at", o.EraseAt).
-		addIfSet("delayed because", o.EraseDelay).addAll("link", o.Links).
+		addIfSet("delayed because", o.EraseDelay).addIfSet("forced", forcedNote(o.EraseForced)).addAll("link", o.Links).
 		addAll("restriction", o.ExportRestrictions()).addIfSet("process start", o.ProcessStartAt)
 	for _, l := range o.Locks {
 		until := "at any time"

@@ -413,7 +413,7 @@ report usage once a minute.`,
 				view := table{{"MASTER", "CONTEXT", "KEYS", "HYBRID KEYS", "DECRYPTED", "LAST USED", "DESTROY AT"}}
 				var notes table
 				for _, one := range list {
-					notes = append(notes, delayNote(fmt.Sprint("master key ", one.Master), one.DestroyDelay)...)
+					notes = append(notes, delayNote(fmt.Sprint("master key ", one.Master), one.DestroyDelay, one.DestroyForced)...)
 					if len(one.Contexts) == 0 {
 						view = append(view, []any{one.Master, "-", 0, 0, 0, "never", one.DestroyAt})
 					}

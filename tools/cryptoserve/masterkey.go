@@ -172,8 +172,8 @@ an inherited key, add --delete-inherited.
 original cluster still uses, or for a lost key that no HSM has. Data under a lost key
 stays unreadable, but 'cryptoserve status' stops reporting the key as missing.
 
-If the cluster has more than one operator, a second operator must run the same command
-within one day.`,
+If the cluster has more than one operator, a second operator must approve the request or
+run the same command within one day. Only the requester can add --lose-backups.`,
 		Example: "  cryptoserve cluster retire-master-key 2 --reseal\n  cryptoserve cluster retire-master-key 2 --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			act := "cluster.master-key-retire"
@@ -195,8 +195,8 @@ within one day.`,
 			return a.print(list, masterKeysView(list))
 		},
 	}
-	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "retire the master key even if backups depend on "+
-		"it or cannot be checked")
+	cmd.Flags().BoolVar(&req.LoseBackups, "lose-backups", false, "force the retirement even if backups depend on "+
+		"the key or cannot be checked")
 	cmd.Flags().BoolVar(&req.DeleteInherited, "delete-inherited", false, "delete the master key even if another cluster created it")
 	cmd.Flags().BoolVar(&req.Abandon, "abandon", false, "retire the master key without deleting it from any HSM, "+
 		"even if it is lost")

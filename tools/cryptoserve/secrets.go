@@ -233,7 +233,7 @@ func secretView(m wire.SecretMetadata) table {
 
 	var notes table
 	for _, v := range m.Versions {
-		notes = append(notes, delayNote(fmt.Sprint("version ", v.Version), v.DestroyDelay)...)
+		notes = append(notes, delayNote(fmt.Sprint("version ", v.Version), v.DestroyDelay, v.DestroyForced)...)
 		if v.Pruned {
 			v.State += " (pruned)"
 		}

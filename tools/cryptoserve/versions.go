@@ -198,7 +198,7 @@ func versionsView(list []wire.Version) table {
 			state += ", certified"
 		}
 		if v.DestroyAt != "" {
-			state += ", destroy at " + erasureDate(v.DestroyAt, v.DestroyDelay)
+			state += ", destroy at " + erasureDate(v.DestroyAt, v.DestroyDelay, v.DestroyForced)
 		}
 		view = append(view, []any{
 			v.KeyID, v.Version, cmp.Or(v.Key, "-"), state, v.Protected, v.Processed,
@@ -215,7 +215,7 @@ func versionView(v wire.Version) table {
 		{"destroyed", v.DestroyedAt}, {"reason", v.Reason}, {"protected", v.Protected}, {"processed", v.Processed},
 		{"last used", max(v.LastProtectedAt, v.LastProcessedAt)}, {"shreddable", v.Shreddable}, {"storage", v.Storage},
 		{"certified", v.Certified},
-	}.addIfSet("delayed because", v.DestroyDelay)
+	}.addIfSet("delayed because", v.DestroyDelay).addIfSet("forced", forcedNote(v.DestroyForced))
 }
 
 func (a *app) keyDeactivateCommand() *cobra.Command {
@@ -291,13 +291,14 @@ unrecoverable. The version stops working immediately, so any application that st
 it starts to fail. Until the waiting period ends, you can restore the version with
 'cryptoserve key cancel-destroy'.
 
-The request fails while the version has valid message keys, or if it was used in the last 30
-days and is not yet out of service, such as below the minimum version. Erasure waits until
-nothing has tried to use the version for 30 days. --force overrides both. Repeat the command
-with --force to give a delayed erasure its original date back.
+The request fails while the version has valid message keys or serves lookups, or if it was
+used in the last 30 days and is not yet out of service, such as below the minimum version.
+Erasure waits until nothing has tried to use the version for 30 days. --force overrides
+both. Repeat the command with --force to give a delayed erasure its original date back.
 
 A version protects all data that was written while it was active, including the copies in
-database backups, so do not destroy it to erase one person's data.
+database backups. Destroy it to erase one person's data only if that person has a context
+of their own.
 
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve key destroy key_user-pii_0123456789abcdef --reason retired --wait-days 30",

@@ -153,6 +153,11 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 
 	if obstacle := f.RetirementObstacle(uint32(n)); obstacle != "" {
 		p.Effects = append(p.Effects, Effect{Text: "The request will be rejected: " + obstacle + "."})
+	} else if f.Risks != nil {
+		if risks := f.RetirementRisks(uint32(n)); len(risks) > 0 {
+			p.Effects = append(p.Effects, volatileEffect("", "Retiring master key %d fails unless it is forced, because "+
+				"data could be lost: %s.", n, risks))
+		}
 	}
 	return f.requireSecondOperator(p), nil
 }

@@ -52,6 +52,8 @@ type Facts struct {
 	StoppingVersions func(tenant string) []string
 	// RetirementObstacle returns why a master key generation can be neither retired nor abandoned, or "".
 	RetirementObstacle func(generation uint32) string
+	// RetirementRisks returns the loss guard's evidence against retiring a generation. It is used only if Risks is set.
+	RetirementRisks func(generation uint32) loss.Risks
 	// Reseal describes the reseal of a master key generation's data keys.
 	Reseal func(generation uint32) *Reseal
 	// Rotation describes the pending master key rotation. It may be nil.

@@ -74,7 +74,7 @@ func weakenings(view usecase.View, next *entity.BackupSchedule) (list []string) 
 	neverBackedUp := old.Revision == 0 && len(view.BackupRuns()) == 0
 	switch {
 	case !wasOn && isOn && !neverBackedUp:
-		return []string{"turns retention on, which deletes existing backups as they expire"}
+		return []string{"turns retention on and so lets existing backups expire"}
 	case !wasOn:
 		return nil
 	case !isOn:

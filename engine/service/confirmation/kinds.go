@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/masterkeys"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
@@ -189,9 +190,20 @@ func (s *Service) openRetirements(view usecase.View, _ *entity.User, now int64) 
 		if m.Abandon {
 			detail = "abandons master key generation " + generation + " without deleting it (--abandon)"
 		}
+
+		details := []string{detail}
+		options := masterkeys.RequestedRetirement(view, m)
+		if options.LoseBackups {
+			details = append(details, "is forced: backups that need the key can no longer be restored (--lose-backups)")
+		}
+		if options.DeleteInherited {
+			details = append(details, "deletes the key even if another cluster created it (--delete-inherited)")
+		}
+
 		list = append(list, Request{
 			ID: fmt.Sprintf("%s_%d_%x", KindRetirement, m.Generation, m.RetireAskedAt), Act: string(rbac.RetireMasterKey),
-			Resource: generation, Details: []string{detail}, Abandon: m.Abandon, by: m.RetireBy,
+			Resource: generation, Details: details, Abandon: m.Abandon, by: m.RetireBy,
+			LoseBackups: options.LoseBackups, DeleteInherited: options.DeleteInherited,
 			CreatedAt: m.RetireAskedAt, ExpiresAt: m.RetireAskedAt + entity.RetireRequestLifetime,
 			drop: func(ctx context.Context, by *entity.User) error {
 				cmd := command.RetireMasterKey{Generation: m.Generation, By: by.ID, At: now, Rejects: m.RetireAskedAt}

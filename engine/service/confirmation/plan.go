@@ -139,6 +139,7 @@ func (s *Service) computePlan(
 		CertifiedVersions:  func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
 		StoppingVersions:   func(tenant string) []string { return s.base.StoppingVersions(c, tenant) },
 		RetirementObstacle: func(generation uint32) string { return s.masterKeys.RetirementObstacle(c, generation) },
+		RetirementRisks:    func(generation uint32) loss.Risks { return s.masterKeys.RetirementRisks(ctx, generation) },
 		Reseal: func(generation uint32) *impact.Reseal {
 			return s.masterKeys.PreviewReseal(ctx, generation, callers)
 		},

@@ -26,6 +26,8 @@ type Request struct {
 	// Restore and Abandon are the options that the approver of a restore or retirement must repeat.
 	Restore *entity.AskedRestore
 	Abandon bool
+	// LoseBackups and DeleteInherited are the overrides that the approver of a retirement must repeat.
+	LoseBackups, DeleteInherited bool
 	// Schedule is what the approver of weaker backup retention must repeat.
 	Schedule *entity.BackupSchedule
 	// Rotation is what the approver of a master key rotation must repeat.
@@ -68,9 +70,11 @@ func (s *Service) CountPending() int {
 func (s *Service) ClusterRequests(_ context.Context, c *usecase.Call) ([]Request, error) {
 	return usecase.Read(s.base, c, rbac.ListClusterRequests, "", func() ([]Request, error) {
 		user := s.store.View().User(c.Subject.ID)
-		return s.open(user, func(k kind) bool {
+		list := s.open(user, func(k kind) bool {
 			return k.name != KindApproval && user != nil && rbac.UserMay(user.Roles, k.read)
-		}), nil
+		})
+		s.addMovedLookups(c, list)
+		return list, nil
 	})
 }
 

@@ -66,3 +66,17 @@ func describeRotation(view usecase.View, r masterkeys.RotationRequest) (resource
 	}
 	return resource, details
 }
+
+// addMovedLookups shows the approver of a forced rotation which lookups it changes. It reads every active key.
+func (s *Service) addMovedLookups(c *usecase.Call, list []Request) {
+	for i := range list {
+		r := &list[i]
+		if r.Rotation == nil || !r.Rotation.Force {
+			continue
+		}
+
+		if risks := s.base.LookupRisks(c, r.Rotation.Tenant); len(risks) > 0 {
+			r.Details = append(r.Details, "overrides this evidence: "+risks.String())
+		}
+	}
+}

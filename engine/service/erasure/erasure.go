@@ -45,6 +45,8 @@ type Date struct {
 	At int64 // Unix milliseconds
 	// Open means that evidence is missing, so At is only the earliest possible time.
 	Open bool
+	// Forced means that a user forced the destruction, so no use or attempt delays it.
+	Forced bool
 	// Delays say why At is after the end of the waiting period, or why the date is open. They name no caller or record.
 	Delays loss.Risks
 }
@@ -112,7 +114,7 @@ func destructionOf(record any) destruction {
 }
 
 func (d destruction) date(evidence *auditquery.Evidence, backupRisks loss.Risks) Date {
-	date := Date{At: d.due}
+	date := Date{At: d.due, Forced: d.kind == keys.ForcedDestruction}
 	if d.kind == keys.NoDestruction || d.kind == keys.ForcedDestruction {
 		return date
 	}

@@ -263,6 +263,8 @@ func (s *Service) checkDestroyable(c *usecase.Call, v *keys.Version) error {
 	switch {
 	case v.DestroyAt != 0:
 		return s.base.CheckRepeatedDestruction(c, "the key version is already scheduled for destruction")
+	case v.State == keys.Destroyed:
+		return fault.New(fault.KeyState, "engine.lifecycle", "the key version is already destroyed")
 	case !v.State.MayBecome(keys.Destroyed):
 		return fault.New(fault.KeyState, "engine.lifecycle",
 			"the key version is "+v.State.String()+" and cannot be destroyed; first rotate the key, deactivate the "+

@@ -2,12 +2,14 @@ package masterkeys
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/fault"
@@ -21,7 +23,7 @@ import (
 
 // RetirementSpec holds the options for retiring a master key generation.
 type RetirementSpec struct {
-	// LoseBackups retires the master key generation even if backups depend, or may depend, on it.
+	// LoseBackups forces the retirement even if backups depend, or may depend, on the generation.
 	LoseBackups bool
 	// DeleteInherited allows the generation's keys to be deleted from the HSM even if another cluster may have created
 	// them.
@@ -47,9 +49,14 @@ func (s *Service) RetireMasterKey(
 		return s.recheckShredding(ctx, c, generation)
 	}
 
+	defer func(force bool) { c.Force = force }(c.Force)
+	c.Force = in.LoseBackups
+
 	r := c.Begin(rbac.RetireMasterKey)
 	r.Resource = fmt.Sprint(generation)
 	var waiting error
+	var retirement command.RetireMasterKey
+	var approved *entity.Consent
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *entity.User) (command.Command, error) {
 		waiting = nil
 		if !in.Abandon || !s.isLost(generation) { // a restore skips the keys under an abandoned generation too
@@ -61,8 +68,8 @@ func (s *Service) RetireMasterKey(
 		if err == nil && !in.Abandon && !in.DeleteInherited {
 			err = s.rejectInherited(ctx, m)
 		}
-		if err == nil && !in.Abandon && !in.LoseBackups {
-			err = s.rejectIfBackupsNeed(ctx, m)
+		if err == nil && !in.Abandon {
+			err = s.guardBackups(ctx, c, by, m)
 		}
 		if err != nil {
 			return nil, err
@@ -103,13 +110,20 @@ func (s *Service) RetireMasterKey(
 			}
 			waiting = nodes.SecondApproverError(p, by, "retiring a master key", next)
 		}
-		return command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}, nil
+		_, approved = requestedRetirement(view, m)
+		retirement = command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}
+		return retirement, nil
 	})
-	if err == nil {
-		err = waiting
-	}
 	if err != nil {
 		return nil, err
+	}
+	if waiting != nil {
+		return nil, cmp.Or(s.recordOverrides(ctx, c, r.Resource, retirement, in), waiting)
+	}
+
+	if approved != nil { // it would count toward its operator's limit of pending requests until it expires
+		drop := command.SetConsent{Request: approved.Request, By: retirement.By, At: retirement.At, Reject: true}
+		_, _ = s.store.Propose(ctx, drop)
 	}
 	return s.retirementReport(ctx, generation), nil
 }
@@ -263,34 +277,35 @@ func (n MasterNeed) String() string {
 	return text
 }
 
-// rejectIfBackupsNeed fails if a backup depends on master key generation m. It also fails if it cannot tell, because a
+// backupRisks reports that backups depend on master key generation m, or that it cannot tell, because a
 // target, node or backup file is unreadable. A backup depends on the cluster master key that was active when the backup
 // was created, and on every generation that protects a key inside the backup.
-func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) error {
+func (s *Service) backupRisks(ctx context.Context, m *entity.MasterKey) loss.Risks {
 	view := s.store.View()
 	if ownerDeleted(view, m) {
 		return nil // a deleted tenant's key decrypts no backup, and its data is meant to be lost; see shreddingWarnings
 	}
-	conflict := func(format string, args ...any) error {
-		return fault.New(fault.Conflict, opMaster, fmt.Sprintf(format, args...)+", or add --lose-backups to accept losing those backups")
+	risk := func(safeWay, format string, args ...any) loss.Risks {
+		return loss.Risks{{Evidence: fmt.Sprintf(format, args...), SafeWay: safeWay}}
 	}
+	const unreadable = "cannot read backup %s to check whether it needs this master key: %s"
 	if !s.backups.CanBackUp() {
-		return conflict("this node has no backup target and cannot check whether backups need this master key; " +
-			"send the request to a node that has one")
+		return risk("send the request to a node that has one",
+			"this node has no backup target and cannot check whether backups need this master key")
 	}
 	var list backups.BackupList
 	if err := s.backups.ListTargets(ctx, &list); err != nil {
-		return err
+		return risk("try again", "cannot list the backups to check whether they need this master key: %s", nodes.ErrorDetail(err))
 	}
 	for _, t := range list.Targets {
 		if t.Problem != "" {
-			return conflict("cannot list backup target %s to check whether its backups need this master key: "+
-				"%s; repair the target", t.Name, t.Problem)
+			return risk("repair the target", "cannot list backup target %s to check whether its backups need this "+
+				"master key: %s", t.Name, t.Problem)
 		}
 	}
 	if len(list.UnreadableNodes) > 0 {
-		return conflict("cannot list the backups on other nodes to check whether they need this master key: "+
-			"%s; repair or remove those nodes", strings.Join(list.UnreadableNodes, ", and "))
+		return risk("repair or remove those nodes", "cannot list the backups on other nodes to check whether they need "+
+			"this master key: %s", strings.Join(list.UnreadableNodes, ", and "))
 	}
 	left := max(m.LeftAt, replacedAt(view.MasterKeys(), m))
 	found, newest := 0, ""
@@ -303,7 +318,7 @@ func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) 
 	readAll := keysMayHaveReturned || !s.timestampsInOrder(m, list)
 	for _, b := range slices.Backward(list.Backups) { // oldest first
 		if b.Manifest == nil {
-			return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, b.Problem)
+			return risk("delete the backup", unreadable, b.ID, b.Problem)
 		}
 		at := b.Manifest.CreatedAt.UnixMilli()
 		opens := bytes.Equal(b.Manifest.LaterKCV, m.Check.Master)
@@ -319,7 +334,7 @@ func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) 
 			// later backups cannot contain any and are not read.
 			var err error
 			if mayHave, err = s.backupNeeds(ctx, b.ID, m.Generation); err != nil {
-				return conflict("cannot read backup %s to check whether it needs this master key: %s; delete the backup", b.ID, nodes.ErrorDetail(err))
+				return risk("delete the backup", unreadable, b.ID, nodes.ErrorDetail(err))
 			}
 			readLater = mayHave || !own && readLater
 		}
@@ -330,7 +345,7 @@ func (s *Service) rejectIfBackupsNeed(ctx context.Context, m *entity.MasterKey) 
 	if found == 0 {
 		return nil
 	}
-	return conflict("%d backups need this master key (newest: %s); delete them when they expire", found, newest)
+	return risk("delete them when they expire", "%d backups need this master key (newest: %s)", found, newest)
 }
 
 // timestampsInOrder reports whether the timestamps of the backups reliably show which of them were created while master

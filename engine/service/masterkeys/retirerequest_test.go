@@ -1,11 +1,18 @@
 package masterkeys_test
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/service/confirmation"
 	"cryptoserve/engine/service/masterkeys"
 )
 
@@ -36,5 +43,57 @@ func TestRepeatedRetirementKeepsItsRequest(t *testing.T) {
 	before := request()
 	if after := request(); after != before {
 		t.Errorf("the request is %s, want %s as before", after, before)
+	}
+}
+
+func TestLosingBackupsIsPartOfTheRetirementRequest(t *testing.T) {
+	t.Parallel()
+	r := newRotationFixture(t) // it has no backup target, so the evidence is missing
+	r.rotate(masterkeys.RotationSpec{}, 2)
+	r.rotate(masterkeys.RotationSpec{}, 3)
+	r.must(r.Engine.MasterKeys.ReportDiskSealed(t.Context(), 3))
+
+	ann := r.Account(r.Tenant, "ann", entity.Owner, entity.Operator)
+	bob := r.Account(r.Tenant, "bob", entity.Owner, entity.Operator)
+	_, err := r.Engine.Membership.ChangeDualControl(t.Context(), r.SignedIn(ann), "enable", []string{ann.ID, bob.ID}, "")
+	r.must(err)
+
+	retire := func(by *entity.User, force bool) error {
+		r.Operator = r.SignedIn(by)
+		return r.retire(2, masterkeys.RetirementSpec{LoseBackups: force})
+	}
+	pending := func() confirmation.Request {
+		list, err := r.Engine.Confirmation.ClusterRequests(t.Context(), r.SignedIn(bob))
+		if err != nil || len(list) != 1 {
+			t.Fatalf("got %+v, %v, want one request", list, err)
+		}
+		return list[0]
+	}
+
+	plan, err := r.Engine.Confirmation.PlanAction(t.Context(), r.SignedIn(ann), "cluster.master-key-retire", "2")
+	if err != nil || !strings.Contains(fmt.Sprint(plan.Effects), "fails unless it is forced") {
+		t.Errorf("the preview is %+v, %v, want the guard's verdict", plan, err)
+	}
+
+	r.SkipAhead(time.Hour)
+	r.Propose(command.RetireMasterKey{Generation: 2, By: ann.ID, At: r.Now().UnixMilli()})
+	testbed.WantError(t, retire(bob, true), fault.Conflict, "have the requester force a new one")
+	r.must(r.Engine.Confirmation.RejectClusterRequest(t.Context(), r.SignedIn(bob), pending().ID))
+
+	testbed.WantError(t, retire(ann, false), fault.Conflict, "--lose-backups")
+	testbed.WantError(t, retire(ann, true), fault.Forbidden, "second approver")
+	if request := pending(); !request.LoseBackups || !strings.Contains(fmt.Sprint(request.Details), "is forced") {
+		t.Errorf("the approver sees %+v, want a forced request", request)
+	}
+
+	testbed.WantError(t, retire(bob, false), fault.Conflict, "--lose-backups")
+	records := r.Records(func() { r.must(retire(bob, true)) })
+	records = slices.DeleteFunc(records, func(r audit.Record) bool { return r.Action != "cluster.master-key-retire" })
+	outcome := records[len(records)-1]
+	if outcome.Cause != "forced" || !strings.Contains(fmt.Sprint(outcome.Changes), "no backup target") {
+		t.Errorf("the audit record is %+v, want the overridden evidence", outcome)
+	}
+	if consents := r.Store.Node.View().Cluster().Consents; len(consents) > 0 {
+		t.Errorf("the consents %+v remain", consents)
 	}
 }

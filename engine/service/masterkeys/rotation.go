@@ -54,8 +54,12 @@ func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in Rotat
 	if step.decision == copyConfirmed {
 		r.Cause = "copy-confirmed"
 	}
-	if err := c.RejectRisks(s.lookupRisks(c, m)); err != nil { // before a request is stored for a second operator
+	lookups := s.lookupRisks(c, m)
+	if err := c.RejectRisks(lookups); err != nil { // before a request is stored for a second operator
 		return nil, s.base.Finish(c, &r, err)
+	}
+	if len(lookups) > 0 {
+		auditForOperators(c, fmt.Sprintf("keys that serve lookups: %d", len(lookups)))
 	}
 
 	var stopping []string

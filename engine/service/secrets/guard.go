@@ -34,7 +34,8 @@ func (s *Service) destructionRisks(ctx context.Context, c *usecase.Call, cmd com
 		list = append(list, auditquery.InService{
 			Material: auditquery.OfSecretVersion(v),
 			Name:     fmt.Sprintf("version %d", v.Number),
-			SafeWay:  "delete each such version first, with 'cryptoserve secret delete STORE/PATH --versions NUMBERS', which can be undone",
+			SafeWay: fmt.Sprintf("first run 'cryptoserve secret delete %s --versions %d', which can be undone",
+				ref.Name(), v.Number),
 		})
 	}
 	return s.config.Audit.UseRisks(ctx, ref.Tenant, list)

@@ -718,6 +718,7 @@ class LegacyImportsResponseImports(TypedDict):
     created_at: str
     destroy_at: NotRequired[str]
     destroy_delay: NotRequired[str]
+    destroy_forced: NotRequired[bool]
     contexts: list[LegacyImportsResponseImportsContexts]
 
 
@@ -1418,6 +1419,7 @@ class SecretVersion(TypedDict):
     deleted_at: NotRequired[str]
     destroy_at: NotRequired[str]
     destroy_delay: NotRequired[str]
+    destroy_forced: NotRequired[bool]
     expires_at: NotRequired[str]
     pruned: NotRequired[bool]
 
@@ -1499,6 +1501,7 @@ class KMIPObject(TypedDict):
     destruction_reason: NotRequired[str]
     erase_at: NotRequired[str]
     erase_delay: NotRequired[str]
+    erase_forced: NotRequired[bool]
     erased: NotRequired[bool]
     sensitive: NotRequired[bool]
     not_extractable: NotRequired[bool]
@@ -2415,6 +2418,7 @@ class VersionRecord(TypedDict):
     deactivated_at: NotRequired[str]
     destroy_at: NotRequired[str]
     destroy_delay: NotRequired[str]
+    destroy_forced: NotRequired[bool]
     destroyed_at: NotRequired[str]
     reason: NotRequired[str]
     protected: int
@@ -2440,6 +2444,7 @@ class DestroyResponse(TypedDict):
     deactivated_at: NotRequired[str]
     destroy_at: NotRequired[str]
     destroy_delay: NotRequired[str]
+    destroy_forced: NotRequired[bool]
     destroyed_at: NotRequired[str]
     reason: NotRequired[str]
     protected: int
@@ -2697,6 +2702,8 @@ class ClusterRequest(TypedDict):
     schedule: NotRequired[BackupSchedule]
     rotation: NotRequired[RotateMasterKeyRequest]
     abandon: NotRequired[bool]
+    lose_backups: NotRequired[bool]
+    delete_inherited: NotRequired[bool]
     node: NotRequired[str]
     digest: NotRequired[str]
     resource_name: NotRequired[str]

@@ -1,0 +1,118 @@
+package masterkeys
+
+import (
+	"context"
+	"fmt"
+
+	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/redact"
+	"cryptoserve/engine/service/nodes"
+	"cryptoserve/engine/usecase"
+)
+
+// This file applies the loss guard to a retirement, which RetirementSpec.LoseBackups forces. The overrides of a request
+// that awaits a second operator are stored as the ID of an entity.Consent, which every protocol version can do.
+
+// guardBackups fails if backups may need m, unless the call is forced. An approver can only repeat the requester's forcing.
+func (s *Service) guardBackups(ctx context.Context, c *usecase.Call, by *entity.User, m *entity.MasterKey) error {
+	risks := s.backupRisks(ctx, m)
+	if len(risks) == 0 {
+		return nil
+	}
+
+	conflict := func(format string) error {
+		return fault.Wrap(fault.Conflict, opMaster, fmt.Sprintf(format, risks), usecase.CauseLossRisk)
+	}
+	switch {
+	case s.approvesUnforced(by, m):
+		return conflict("the request was not approved, because data could be lost: %s; to accept the loss, reject this " +
+			"request and have the requester force a new one")
+	case !c.Force: // the guard's own text names --force
+		return conflict("nothing was changed, because data could be lost: %s; to accept the loss, force the request " +
+			`(--lose-backups, the field "lose_backups", or Force in the console)`)
+	}
+
+	auditForOperators(c, risks.String())
+	return c.RejectRisks(risks)
+}
+
+// auditForOperators adds overridden evidence to a record that all operators read, so it must name nothing of a tenant's.
+// The guard itself writes the evidence only to the log of the caller's tenant.
+func auditForOperators(c *usecase.Call, evidence string) {
+	c.Changed(audit.Change{Object: "guard", Field: "overridden", New: redact.Text(evidence)})
+}
+
+// approvesUnforced reports whether an operator needs another's request to retire m, and that request was not forced.
+func (s *Service) approvesUnforced(by *entity.User, m *entity.MasterKey) bool {
+	view := s.store.View()
+	now := s.now().UnixMilli()
+	requester := view.User(m.RetireRequester(now, false))
+	if requester == nil || !requester.Active() || requester.ID == by.ID {
+		return false
+	}
+
+	actsAlone := nodes.DualControl(view, now).Satisfied(nil, by)
+	return !actsAlone && !RequestedRetirement(view, m).LoseBackups
+}
+
+// RetirementRisks returns the loss guard's evidence against retiring a generation. It may read the backups.
+func (s *Service) RetirementRisks(ctx context.Context, generation uint32) loss.Risks {
+	m := masterKeyOf(s.store.View(), generation)
+	if m == nil || !m.Live() {
+		return nil
+	}
+	return s.backupRisks(ctx, m)
+}
+
+// RequestedRetirement returns the options of the pending request to retire m.
+func RequestedRetirement(view usecase.View, m *entity.MasterKey) RetirementSpec {
+	spec, _ := requestedRetirement(view, m)
+	return spec
+}
+
+// requestedRetirement also returns the consent that stores the request's overrides, or nil if it has none.
+func requestedRetirement(view usecase.View, m *entity.MasterKey) (RetirementSpec, *entity.Consent) {
+	overrides := []RetirementSpec{{LoseBackups: true}, {DeleteInherited: true}, {LoseBackups: true, DeleteInherited: true}}
+	for _, consent := range view.Cluster().Consents {
+		for _, spec := range overrides {
+			if consent.By == m.RetireBy && consent.Request == spec.consentID(m.Generation, m.RetireAskedAt) {
+				return spec, &consent
+			}
+		}
+	}
+	return RetirementSpec{Abandon: m.Abandon}, nil
+}
+
+// consentID includes the time of the request, so that its overrides do not extend to a later one.
+func (in RetirementSpec) consentID(generation uint32, requestedAt int64) string {
+	id := fmt.Sprintf("retirement_%d_%x", generation, requestedAt)
+	if in.LoseBackups {
+		id += "_lose-backups"
+	}
+	if in.DeleteInherited {
+		id += "_delete-inherited"
+	}
+	return id
+}
+
+// recordOverrides stores the overrides of a request that was just recorded. If it fails, the request has none.
+func (s *Service) recordOverrides(
+	ctx context.Context, c *usecase.Call, resource string, request command.RetireMasterKey, in RetirementSpec,
+) error {
+	overrides := in.LoseBackups || in.DeleteInherited
+	if in.Abandon || !overrides {
+		return nil
+	}
+
+	r := c.Begin(rbac.RetireMasterKey)
+	r.Resource = resource
+	r.Cause = "asked"
+	return s.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *entity.User) (command.Command, error) {
+		return command.SetConsent{Request: in.consentID(request.Generation, request.At), By: by.ID, At: request.At}, nil
+	})
+}
