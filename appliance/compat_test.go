@@ -67,6 +67,10 @@ func openReleased(t *testing.T, version, archive string) {
 	for i := range m.Requests {
 		q := &m.Requests[i]
 		counts[q.Kind]++
+		if q.Kind == "approval" && q.Name == "given" {
+			blockVersionInService(t, m, client, stop.url, *q)
+		}
+
 		if err := checkStored(t, m, client, stop.url, q); err != nil {
 			for difference := range strings.SplitSeq(err.Error(), "; .") { // so that a declared one hides no other
 				differences = append(differences, "stored "+q.Kind+" "+q.Name+": "+strings.TrimPrefix(difference, "."))
@@ -101,6 +105,24 @@ func checkStored(t *testing.T, m *compat.Manifest, client *http.Client, url stri
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// blockVersionInService prepares the stored approval of a destruction. Earlier requests have just used that key version, so
+// the approval must fail until the version is blocked.
+func blockVersionInService(t *testing.T, m *compat.Manifest, client *http.Client, url string, approval compat.Request) {
+	t.Helper()
+	approval.Status = http.StatusConflict
+	approval.Answer = []byte(`{"status": 409}`)
+
+	block := compat.Request{
+		As: "olga", Method: http.MethodPut, Path: "/api/v1/contexts/records/minimum-version", Body: []byte(`{"version": 2}`),
+		Status: http.StatusOK, Answer: []byte(`{}`),
+	}
+	for _, q := range []*compat.Request{&approval, &block} {
+		if err := m.Check(t.Context(), client, url, q); err != nil {
+			t.Errorf("%s %s: %v", q.Method, q.Path, err)
+		}
 	}
 }
 

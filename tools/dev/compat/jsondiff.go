@@ -22,6 +22,8 @@ func proseOf(path string) []string {
 	switch {
 	case path == "/api/v1/policy-defaults":
 		return []string{"description"}
+	case strings.HasPrefix(path, "/api/v1/approvals/"):
+		return []string{"effects"}
 	case strings.HasPrefix(path, "/api/v1/backups/"):
 		return []string{"changed", "kept"} // only changed_found and kept_found are compared
 	}
