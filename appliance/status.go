@@ -367,6 +367,7 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 	f.Installed, _ = n.upgrades.installed.Version(ctx, Version) // ignore the error; an upgrade attempt reports it
 	if n.pki.Server() != nil {                                  // if so, n.engine is already set
 		f.MasterKeyProblem = n.engine.MasterKeys.MasterKeyProblem()
+		f.TargetCheck = n.engine.Backups.TargetCheck()
 	}
 	f.Clock, f.Process = new(n.clock.Read()), n.process()
 	f.Settings = localSettings{n}.Report()

@@ -2,6 +2,7 @@ package usecase
 
 import (
 	"context"
+	"errors"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -52,7 +53,11 @@ func (b *Base) ChangeAsApplication(ctx context.Context, c *Call, r *audit.Record
 		return err
 	}
 	err = b.Commit(ctx, c, cmd)
-	for rebuilt := 0; rebuilt < maxRebuilds && w.Rebuild && lostRace(err); rebuilt++ {
+	outdated := func() bool {
+		raced := w.Rebuild && lostRace(err)
+		return raced || errors.Is(err, ErrNumbersSkipped)
+	}
+	for rebuilt := 0; rebuilt < maxRebuilds && outdated(); rebuilt++ {
 		if cmd, err = b.buildForApplication(c, &w); err != nil || cmd == nil {
 			break
 		}

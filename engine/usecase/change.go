@@ -2,6 +2,7 @@ package usecase
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -75,7 +76,11 @@ func (b *Base) change(
 		return err
 	}
 	err = b.Commit(ctx, c, cmd)
-	for rebuilt := 0; rebuilt < maxRebuilds && rotates && user != nil && lostRace(err); rebuilt++ {
+	outdated := func() bool {
+		raced := rotates && user != nil && lostRace(err)
+		return raced || errors.Is(err, ErrNumbersSkipped)
+	}
+	for rebuilt := 0; rebuilt < maxRebuilds && outdated(); rebuilt++ {
 		if cmd, err = buildGuarded(); err == nil {
 			err = b.Commit(ctx, c, cmd)
 		}

@@ -130,6 +130,13 @@ func (b *Base) settleRecheck(ctx context.Context, c *Call) error {
 	return nil
 }
 
+// ErrNumbersSkipped is the error of a commit guard that has skipped the command's version number. Nothing was proposed,
+// so the command can be built again.
+var ErrNumbersSkipped error = &fault.Error{
+	Kind: fault.Unavailable, Op: "engine.change", RetryAfter: time.Second,
+	Detail: "the cluster has just skipped the version numbers that lost writes may have used; retry the request",
+}
+
 // GuardCommits sets a function that can delay or reject a command in Commit. Call it before the engine serves requests.
 func (b *Base) GuardCommits(guard func(command.Command) error) { b.mayCommit = guard }
 

@@ -29,6 +29,8 @@ type Facts struct {
 	Clock       *clock.Reading         `json:"clock,omitempty"`
 	Generations []uint32               `json:"generations,omitempty"`
 	Backlog     []nodes.Backlog        `json:"backlog,omitempty"`
+	// TargetCheck tells a restarted node whether the backup targets have been read since the cold start.
+	TargetCheck *nodes.TargetCheck `json:"target_check,omitempty"`
 }
 
 func (f Facts) toFleet(id string) nodes.NodeInfo {
@@ -37,6 +39,7 @@ func (f Facts) toFleet(id string) nodes.NodeInfo {
 		HSM: f.State, Process: f.Process, Activity: f.Activity, Settings: f.Settings,
 	}
 	facts.Clock, facts.Generations, facts.Backlog = f.Clock, f.Generations, f.Backlog
+	facts.TargetCheck = f.TargetCheck
 	for _, c := range f.Certificates {
 		facts.Certificates = append(facts.Certificates, nodes.Certificate(c))
 	}

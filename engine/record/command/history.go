@@ -1,5 +1,7 @@
 package command
 
+import "cryptoserve/engine/record/stamp"
+
 // RenewHistory continues the cluster's history under a new ID, and changes nothing else. A node cannot know that its disk
 // was rolled back, so the leader commits this after a cold start, before the first write could reuse a lost stamp. It
 // does nothing if the state has seen the ID.
@@ -16,6 +18,26 @@ type ForkAfterLoss struct {
 	// Reserved is the backup's stamp.Past.Reserved. The lost writes may include forks, whose numbers are skipped too.
 	Reserved uint64 `cbor:"4,keyasint,omitempty"`
 }
+
+// longAgo is the time of a fork that postpones no destruction.
+const longAgo = 1
+
+// NewPrecaution returns a fork for a cluster that has no evidence of a loss. It skips version numbers and raises message
+// counts, but postpones nothing, because erasures wait for the backup targets anyway. Its history ID marks it as no
+// recovery.
+func NewPrecaution(origin uint64) ForkAfterLoss {
+	return ForkAfterLoss{Origin: origin, History: stamp.NewPrecautionID(), At: longAgo}
+}
+
+// NewPrecautionInRecovery is NewPrecaution for a cluster whose last recovery is unchecked. It counts as a recovery, so
+// that the check remains due.
+func NewPrecautionInRecovery(origin uint64) ForkAfterLoss {
+	return ForkAfterLoss{Origin: origin, History: stamp.NewHistory(), At: longAgo}
+}
+
+// NewEmptyWrite returns a fork that does nothing, because no history has the origin 0. It makes a single node renew its
+// history, which that node otherwise defers until its first write.
+func NewEmptyWrite() ForkAfterLoss { return NewPrecaution(0) }
 
 // TakesVersionNumber reports whether an unwrapped command adds a version whose number a fork would skip.
 func TakesVersionNumber(c Command) bool {

@@ -28,10 +28,11 @@ func NewHistory() uint64 {
 // precautionMask covers the bits that are 0 in the ID of a precaution. Other IDs are odd.
 const precautionMask = 0xffff
 
-// NewPrecaution returns a random ID for a history that a cluster starts without evidence that it lost writes.
-func NewPrecaution() uint64 { return NewHistory()&^precautionMask | (precautionMask + 1) }
+// NewPrecautionID returns a random ID for the history that command.NewPrecaution starts. The ID carries that mark because
+// protocol version 8 has no field for it.
+func NewPrecautionID() uint64 { return NewHistory()&^precautionMask | (precautionMask + 1) }
 
-// IsPrecaution reports whether a history ID is from NewPrecaution.
+// IsPrecaution reports whether a history ID is from NewPrecautionID.
 func IsPrecaution(history uint64) bool { return history != 0 && history&precautionMask == 0 }
 
 // Stamp is a position in a history. The zero value stands for any write before protocol version 5.

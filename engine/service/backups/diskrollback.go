@@ -5,6 +5,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/stamp"
+	"cryptoserve/engine/usecase"
 )
 
 // Only a newer backup reveals that all of a cluster's disks were rolled back. The cluster then forks, as a promoted
@@ -15,33 +16,37 @@ func (s *Service) mayBeRolledBack() bool {
 	return !s.surveyor.checkedForRollback.Load()
 }
 
-// awaitFirstSurvey delays a command that could conflict with lost writes. If the history is forked, the state machine
-// rejects the command as outdated. A target that has not been listed within surveyWait blocks nothing, but makes the
-// cluster skip version numbers.
+// awaitFirstSurvey delays a command that could conflict with lost writes. If the history is forked meanwhile, the command
+// is outdated. A target that has not been listed within surveyWait blocks nothing, but makes the cluster skip version
+// numbers.
 func (s *Service) awaitFirstSurvey(cmd command.Command) error {
-	if s.surveyor.readAll.Load() || !s.surveys() || !command.ConflictsWithLostWrites(cmd) {
+	if !s.awaitsTargets() || !command.ConflictsWithLostWrites(cmd) {
 		return nil
 	}
-
-	reusesNumber := func() bool {
-		return !s.surveyor.readAll.Load() && !s.surveyor.skippedNumbers.Load() && s.takesNumber(cmd)
-	}
-	if !s.mayBeRolledBack() && !reusesNumber() {
+	if !s.mayBeRolledBack() && !s.needsPrecaution(cmd) {
 		return nil
 	}
 	if s.store.Lease() == 0 { // the survey would be skipped
 		return errSurveying
 	}
 
+	reserved := s.store.View().Past().Reserved
 	s.awaitSurvey(0)
 
 	// Right after a recovery, unknown backups are expected, and the protections are in place.
-	if s.mayBeRolledBack() && s.surveyor.suspect.Load() && !s.unchecked(s.review()) {
+	undecided := s.awaitsTargets() && s.mayBeRolledBack() && s.surveyor.suspect.Load()
+	if undecided && !s.unchecked(s.review()) {
 		return errSurveying
 	}
 
-	if reusesNumber() {
-		return s.skipNumbers()
+	if s.needsPrecaution(cmd) {
+		if err := s.skipNumbers(); err != nil {
+			return err
+		}
+	}
+
+	if s.store.View().Past().Reserved != reserved && canRenumber(cmd) {
+		return usecase.ErrNumbersSkipped
 	}
 	return nil
 }

@@ -30,7 +30,8 @@ func (s *Service) RotationRisks() loss.Risks {
 func (s *Service) backupFailure() string {
 	schedule := s.activeSchedule()
 	manual := len(s.expectedBackups()) > 0 && s.surveys()
-	if s.config.Archive == nil || schedule == nil && !manual {
+	usesBackups := s.config.Archive != nil && (schedule != nil || manual)
+	if !usesBackups {
 		return ""
 	}
 
@@ -68,27 +69,34 @@ func (s *Service) lastBackups(schedule *entity.BackupSchedule) (attempt, success
 }
 
 // ErasureRisks reports that the backup targets have, or may have, writes that the cluster lacks. One of those writes may
-// have canceled an erasure.
+// have canceled an erasure. Once the targets have been read after a cold start, an outage is no such risk.
 func (s *Service) ErasureRisks() (risks loss.Risks) {
-	last := s.surveyor.result.Load() // before the findings, which a survey saves first
-	if s.surveys() && !last.ended() {
-		risks = append(risks, loss.Risk{
-			Evidence: "the backup targets have not been read since this node started",
-			SafeWay:  "wait for the check of the backup targets",
-		})
-	}
-
-	for _, place := range unreadable(last.unread) {
-		risks = append(risks, loss.Risk{
-			Evidence: "the check for lost writes cannot read " + place,
-			SafeWay:  "make the backup target readable, or remove it from backup.targets if it is lost",
-		})
+	if s.awaitsTargets() { // before the findings, which a survey saves first
+		risks = unreadRisks(s.surveyor.result.Load().awaited)
 	}
 
 	if len(s.findingsThrough(entity.HoldUnplaced)) > 0 {
 		risks = append(risks, loss.Risk{
 			Evidence: "a backup may have writes that this cluster lacks",
 			SafeWay:  "restore or dismiss that backup, as 'cryptoserve status' describes",
+		})
+	}
+	return risks
+}
+
+// unreadRisks describes an incomplete check of the targets.
+func unreadRisks(places []string) (risks loss.Risks) {
+	if len(places) == 0 {
+		return loss.Risks{{
+			Evidence: "the backup targets have not been read since this node started",
+			SafeWay:  "wait for the check of the backup targets",
+		}}
+	}
+
+	for _, place := range places {
+		risks = append(risks, loss.Risk{
+			Evidence: "the check for lost writes cannot read " + place,
+			SafeWay:  "make the backup target readable, or remove it from backup.targets if it is lost",
 		})
 	}
 	return risks

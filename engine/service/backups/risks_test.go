@@ -61,7 +61,11 @@ func TestErasuresWaitForTheTargets(t *testing.T) {
 
 	k.share.down.Store(true)
 	k.RunBackupTasks(0)
-	want("with an unreadable target", true)
+	want("in a later outage", false)
+
+	k.coldStart()
+	k.RunBackupTasks(0)
+	want("with an unreadable target after a start", true)
 
 	k.config.Backups.Targets = nil
 	k.restart()

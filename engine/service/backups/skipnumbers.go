@@ -2,15 +2,44 @@ package backups
 
 import (
 	"context"
+	"slices"
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/record/stamp"
 )
 
 // After a cold start, a target that cannot be read may hide a disk rollback. Service must continue, so the cluster forks
 // as a precaution, which skips the version numbers that lost writes may have used. It does so only when a command needs a
 // number, and at most once per cold start.
+
+// precautionVersion is the first protocol version whose nodes can tell a precaution from a recovery.
+const precautionVersion = 9
+
+// needsPrecaution reports whether numbers must be skipped before a command.
+func (s *Service) needsPrecaution(cmd command.Command) bool {
+	if !s.awaitsTargets() || s.surveyor.skippedNumbers.Load() || !s.takesNumber(cmd) {
+		return false
+	}
+
+	misreads := func(m *entity.Member) bool {
+		return m.Primary() && m.ID != s.nodes.ID && m.CommandVersion < precautionVersion
+	}
+	return !slices.ContainsFunc(s.store.View().Members(), misreads)
+}
+
+// canRenumber reports whether a fork outdates a command's number, and building the command again would choose another.
+// An approved command cannot change.
+func canRenumber(cmd command.Command) bool {
+	step, _ := command.Unwrap(cmd)
+	switch step := step.(type) {
+	case command.AddTransitVersions: // it may use reserved numbers
+		return false
+	case command.ImportSecret:
+		return step.Replaces != 0
+	default:
+		return command.TakesVersionNumber(step)
+	}
+}
 
 // takesNumber reports whether a command adds a version, or approves a command that does.
 func (s *Service) takesNumber(cmd command.Command) bool {
@@ -34,18 +63,15 @@ func (s *Service) skipNumbers() error {
 	ctx, cancel := context.WithTimeout(s.runs.ctx, recordTimeout)
 	defer cancel()
 
-	const longAgo = 1 // postpones no destruction; see ErasureRisks
-	fork := command.ForkAfterLoss{History: stamp.NewPrecaution(), At: longAgo}
-
-	// A single node renews its history only before its first write. Without an origin, this write does nothing else.
-	if _, err := s.store.Propose(ctx, fork); err != nil {
+	if _, err := s.store.Propose(ctx, command.NewEmptyWrite()); err != nil {
 		return err
 	}
 
-	if here := s.store.View().Past(); here.RenewedFrom != 0 {
-		fork.Origin = here.Origin()
-		if s.unchecked(s.review()) {
-			fork.History = stamp.NewHistory() // an earlier recovery still needs its check
+	view := s.store.View()
+	if here := view.Past(); here.RenewedFrom != 0 {
+		fork := command.NewPrecaution(here.Origin())
+		if recovery := view.Recovery(); recovery != 0 && s.review().Checked != recovery {
+			fork = command.NewPrecautionInRecovery(here.Origin())
 		}
 
 		s.log.Warn("cannot check every backup for lost writes; skipping the version numbers that those may have used")

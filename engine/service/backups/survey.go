@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,8 +26,10 @@ type surveyor struct {
 	suspect atomic.Bool
 	// checkedForRollback is set once a survey has placed the backups, and forked if necessary.
 	checkedForRollback atomic.Bool
-	// readAll is set once such a survey has also read every target, and every backup of which the cluster has no record.
-	readAll atomic.Bool
+	// readAll is set once the targets of all nodes have been read since the cold start, with every backup of which the
+	// cluster has no record. readTargets has the names of this node's targets that it has read in that way.
+	readAll     atomic.Bool
+	readTargets sync.Map
 	// skippedNumbers is set once skipNumbers has succeeded.
 	skippedNumbers atomic.Bool
 	targets        sync.Map // availability by Target.String
@@ -47,14 +48,16 @@ type survey struct {
 	revision  uint64 // of the review that it describes
 	relations map[string]stamp.Relation
 	names     map[string]map[entity.ClientName]bool // by held backup; absent until it has been read
-	unread    []string                              // names of targets and nodes
+	covered   coverage
+	// awaited describes the places that kept the survey from setting surveyor.readAll.
+	awaited []string
 }
 
 // ended reports whether any survey has ended since the node started.
 func (v *survey) ended() bool { return v.relations != nil }
 
 // complete reports whether the survey has read every target.
-func (v *survey) complete() bool { return v.ended() && len(v.unread) == 0 }
+func (v *survey) complete() bool { return v.ended() && len(v.covered.gaps()) == 0 }
 
 func (s *Service) newPlacer() Placer {
 	return Placer{
@@ -83,13 +86,14 @@ const (
 )
 
 // WatchTargets starts a survey if none has ended since the node started or opened its targets or the review changed, or
-// if a target is failing or unchecked after a recovery. It does not block. Call it every second while the node has a
-// lease.
+// if a target is failing, or unchecked after a recovery or a cold start. It does not block. Call it every second while
+// the node has a lease.
 func (s *Service) WatchTargets() {
 	last, review := s.surveyor.result.Load(), s.review()
-	outdated := !last.ended() || last.revision != review.Revision || slices.Contains(last.unread, pendingTargets)
+	outdated := !last.ended() || last.revision != review.Revision || last.covered.pending
 	failing := slices.ContainsFunc(s.BackupTargets(), func(t BackupTarget) bool { return s.availabilityOf(&t).err != nil })
-	if !s.targetsPending() && (outdated || failing || s.unchecked(review) || s.mayBeRolledBack()) {
+	awaited := len(last.awaited) > 0 && s.awaitsTargets()
+	if !s.targetsPending() && (outdated || failing || awaited || s.unchecked(review) || s.mayBeRolledBack()) {
 		s.startSurvey(surveyRetry)
 	}
 }
@@ -138,10 +142,16 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	}
 	ctx, cancel := deadline.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	before, recovery := s.review(), view.Recovery()
+
+	reports, err := s.askPeers(ctx)
+	if err != nil {
+		return err
+	}
+
+	before := s.review()
+	recovery := s.store.View().Recovery()
 	recovering := recovery != 0 && before.Checked != recovery
-	firstCheck := !s.surveyor.readAll.Load() && s.surveys()
-	files, unread := s.listFiles(ctx, firstCheck || recovering || len(before.Held) > 0)
+	files, covered := s.listFiles(ctx, s.awaitsTargets() || recovering || len(before.Held) > 0)
 	found, err := placer.place(ctx, files, before)
 	if err != nil {
 		return err
@@ -154,16 +164,14 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	if err := s.forkIfRolledBack(ctx, found.unseen(), hold); err != nil {
 		return err
 	}
-	if len(unreadable(unread)) == 0 && !found.hasUnreadable() {
-		s.surveyor.readAll.Store(true)
-	}
 	s.surveyor.checkedForRollback.Store(true)
 	if s.store.View().Recovery() != recovery {
 		return s.runSurvey(ctx) // the survey after a recovery is stricter
 	}
 
-	next := s.reviewWith(before, found, recovering, len(unread) == 0)
-	if len(unread) == 0 {
+	complete := len(covered.gaps()) == 0
+	next := s.reviewWith(before, found, recovering, complete)
+	if complete {
 		placer.retain(files)
 		if recovering && (s.CanBackUp() || s.base.SingleNode()) {
 			next.Checked = recovery
@@ -174,31 +182,25 @@ func (s *Service) runSurvey(ctx context.Context) error {
 		return err
 	}
 
+	awaited := slices.Concat(covered.unread, s.unreadOnPeers(reports, &covered))
+	if !found.hasUnreadable() {
+		s.noteRead(&covered, awaited)
+	}
+
 	s.surveyor.suspect.Store(false)
-	s.surveyor.result.Store(&survey{next.Revision, found.relations, s.heldNames(ctx, next, found), unread})
+	s.surveyor.result.Store(&survey{next.Revision, found.relations, s.heldNames(ctx, next, found), covered, awaited})
 	return nil
-}
-
-// pendingTargets stands for the targets that the node has not opened yet.
-const pendingTargets = "the targets in the cluster settings"
-
-// notConfigured follows the name of the schedule's target if only other nodes have it.
-const notConfigured = ", which is not configured on this node"
-
-// unreadable returns the unread places except a target that only other nodes have, because those nodes check it.
-func unreadable(unread []string) []string {
-	return slices.DeleteFunc(slices.Clone(unread), func(place string) bool { return strings.HasSuffix(place, notConfigured) })
 }
 
 func (s *Service) targetsPending() bool {
 	return s.config.TargetsPending != nil && s.config.TargetsPending()
 }
 
-// listFiles returns the backups in this node's targets and, if withPeers is set, in the directories of other nodes. It
-// also names the places that may have backups but could not be listed.
-func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []storedFile, unread []string) {
+// listFiles returns the backups in this node's targets and, if withPeers is set, in the directories of other nodes.
+func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []storedFile, covered coverage) {
 	if s.targetsPending() {
-		unread = append(unread, pendingTargets)
+		covered.pending = true
+		covered.unread = append(covered.unread, "the targets in the cluster settings")
 	}
 	view, targets := s.store.View(), s.BackupTargets()
 	if withPeers {
@@ -210,7 +212,7 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 	for i, t := range targets {
 		if t.Problem != "" {
 			if perNode { // otherwise, that node's scheduled backups are in a shared target
-				unread = append(unread, "the directory of an unreachable node")
+				covered.unread = append(covered.unread, "the directory of an unreachable node")
 			}
 			continue
 		}
@@ -218,14 +220,18 @@ func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []stored
 		perNode = perNode || l.onHost && scheduled(t)
 		found, err := filesIn(&t, l, view.Cluster())
 		if err != nil {
-			unread = append(unread, "target "+t.Name)
+			covered.unread = append(covered.unread, "target "+t.Name)
+		} else {
+			covered.add(&t, l, view.Cluster().MountedTargets)
 		}
 		files = append(files, found...)
 	}
+
 	if schedule != nil && len(targets) > 0 && !slices.ContainsFunc(targets, scheduled) {
-		unread = append(unread, "target "+schedule.Target+notConfigured)
+		covered.elsewhere = schedule.Target
 	}
-	return files, slices.Compact(unread)
+	covered.unread = slices.Compact(covered.unread)
+	return files, covered
 }
 
 // listAll lists the targets concurrently, so that one which hangs does not hide a suspect backup in another. Once

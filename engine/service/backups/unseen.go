@@ -53,7 +53,7 @@ func (s *Service) findings(selects func(entity.HeldBackup) bool) (list []nodes.P
 		return list
 	}
 	cause := "The check has not finished."
-	if unread := s.surveyor.result.Load().unread; len(unread) > 0 {
+	if unread := s.surveyor.result.Load().covered.gaps(); len(unread) > 0 {
 		cause = "Cannot read " + strings.Join(unread, " or ") + "."
 	}
 	return slices.Insert(list, critical, nodes.Problem{

@@ -39,6 +39,18 @@ type NodeInfo struct {
 	Settings *clustersettings.Report
 	// Backlog is the pending background work. Only the leader has any.
 	Backlog []Backlog
+	// TargetCheck is nil if the node does not report it.
+	TargetCheck *TargetCheck
+}
+
+// TargetCheck is what a node knows about the check of the backup targets that follows a cold start.
+type TargetCheck struct {
+	// History is the ID of the node's current history.
+	History uint64 `json:"history"`
+	// Complete means that the targets of all nodes have been read.
+	Complete bool `json:"complete,omitempty"`
+	// Unread names the node's own targets that it has not read since it started.
+	Unread []string `json:"unread,omitempty"`
 }
 
 // Process describes the running process of a node.
