@@ -101,12 +101,13 @@ fields:
   SigningObject: {version: uint32 omitzero, imported: omitzero, modifiable: omitzero}
   SecretImportRequest: {require_cas: name=RequireCAS, update: omitzero, adopt: omitzero}
   SecretImportResponse: {updated: omitzero, version_offset: omitzero, replaced_version: omitzero}
-  SecretVersion: {pruned: omitzero}
+  SecretVersion: {pruned: omitzero, destroy_forced: omitzero}
+  ClusterRequest: {lose_backups: omitzero, delete_inherited: omitzero}
   SetupHost: {hsm: name=HSM}
   SecretEntry: {current_version: omitzero, removed: omitzero, imported: omitzero, written_here: omitzero, deleted: omitzero}
   CreateSecretStoreRequest: {kv_version: "*int omitzero name=KVVersion"}
   SecretStore: {kv_version: "omitzero name=KVVersion", objects: omitzero}
-  KMIPObject: {bits: omitzero, erased: omitzero, sensitive: omitzero, not_extractable: omitzero}
+  KMIPObject: {bits: omitzero, erased: omitzero, erase_forced: omitzero, sensitive: omitzero, not_extractable: omitzero}
   ImportKMIPObjectRequest: {bits: omitzero, opaque: omitzero}
   DestroyKMIPObjectRequest: {wait_days: "*int"}
   DestroySecretRequest: {all: omitzero, wait_days: "*int"}
@@ -155,7 +156,7 @@ fields:
   TransitImportVersion: {wrapped_hmac_key: name=WrappedHMACKey}
   LegacyImportRequest: {master: uint32}
   LegacyVersion: {version: uint32}
-  LegacyImport: {master: uint32}
+  LegacyImport: {master: uint32, destroy_forced: omitzero}
   LegacyContext: {opened: uint64}
   LegacyImportResponse: {master: uint32}
   Algorithm: {max_plaintext: uint64 omitzero}
@@ -191,7 +192,7 @@ fields:
   }
   PolicySpec: {enabled: "*bool omitzero"}
   PolicyTestRequest: {bytes: omitzero}
-  Version: {version: uint32, protected: uint64, processed: uint64, certified: omitzero}
+  Version: {version: uint32, protected: uint64, processed: uint64, certified: omitzero, destroy_forced: omitzero}
   DestroyRequest: {wait_days: "*int"}
   MinimumVersion: {version: uint32, force: omitzero}
   Cluster: {command_version: uint32, hsm_warning: name=HSMWarning}

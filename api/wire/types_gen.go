@@ -1206,7 +1206,7 @@ type LegacyImport struct {
 	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
 	DestroyDelay string `json:"destroy_delay,omitempty"`
 	// The scheduled destruction is forced, so no use or attempt delays destroy_at.
-	DestroyForced bool `json:"destroy_forced,omitempty"`
+	DestroyForced bool `json:"destroy_forced,omitzero"`
 }
 
 // LegacyContext is used in LegacyImport.Contexts.
@@ -2356,7 +2356,7 @@ type SecretVersion struct {
 	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
 	DestroyDelay string `json:"destroy_delay,omitempty"`
 	// The scheduled destruction is forced, so no use or attempt delays destroy_at.
-	DestroyForced bool `json:"destroy_forced,omitempty"`
+	DestroyForced bool `json:"destroy_forced,omitzero"`
 	// When the version is deleted automatically. An RFC 3339 time.
 	ExpiresAt string `json:"expires_at,omitempty"`
 	// max_versions has scheduled the destruction.
@@ -2510,7 +2510,7 @@ type KMIPObject struct {
 	// Why erase_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
 	EraseDelay string `json:"erase_delay,omitempty"`
 	// The scheduled destruction is forced, so no use or attempt delays erase_at.
-	EraseForced bool `json:"erase_forced,omitempty"`
+	EraseForced bool `json:"erase_forced,omitzero"`
 	// The material and most attributes were erased permanently.
 	Erased bool `json:"erased,omitzero"`
 	// Clients cannot fetch the material.
@@ -3843,7 +3843,7 @@ type Version struct {
 	// Why destroy_at is after the end of the waiting period, or is only the earliest possible time. Absent otherwise.
 	DestroyDelay string `json:"destroy_delay,omitempty"`
 	// The scheduled destruction is forced, so no use or attempt delays destroy_at.
-	DestroyForced bool `json:"destroy_forced,omitempty"`
+	DestroyForced bool `json:"destroy_forced,omitzero"`
 	// An RFC 3339 time.
 	DestroyedAt string `json:"destroyed_at,omitempty"`
 	// The reason for the current state.
@@ -4369,9 +4369,9 @@ type ClusterRequest struct {
 	// Whether a retirement keeps the master key in the HSMs.
 	Abandon bool `json:"abandon,omitempty"`
 	// Whether a retirement is forced although backups may need the master key.
-	LoseBackups bool `json:"lose_backups,omitempty"`
+	LoseBackups bool `json:"lose_backups,omitzero"`
 	// Whether a retirement deletes a master key that another cluster may have created.
-	DeleteInherited bool `json:"delete_inherited,omitempty"`
+	DeleteInherited bool `json:"delete_inherited,omitzero"`
 	// The ID of the node whose certificate is to change.
 	Node string `json:"node,omitempty"`
 	// The digest of the certificate chain to install.
