@@ -32,6 +32,9 @@ func TestDaemonMigration(t *testing.T) { runDaemon(t, "daemonmigrate") }
 // TestDaemonTrial uses a separate node because it lowers the cluster's quotas.
 func TestDaemonTrial(t *testing.T) { runDaemon(t, "daemontrial") }
 
+// TestDaemonLookups has its own node, because it enables the Vault-compatible API.
+func TestDaemonLookups(t *testing.T) { runDaemon(t, "daemonlookups") }
+
 // generatesRSAKeys matches the working directories of the scripts that make the node generate RSA keys. On a small host,
 // the node generates one at a time, and other slow requests could run out of time behind them. These scripts run alone.
 var generatesRSAKeys = regexp.MustCompile(`script-(foreign|legacy|objects|vault)$`)
