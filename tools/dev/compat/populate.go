@@ -58,6 +58,7 @@ func (m *populator) populate(p *providers) {
 	m.passwords()
 	m.transitKeys()
 	m.transitLimits()
+	m.keptLookups()
 	m.recreatedTransitKeys()
 	m.secrets()
 	m.secretLimits()

@@ -30,6 +30,20 @@ func (m *populator) transitLimits() {
 	m.recordTransit("sign", derived, body, pick(m.vault(http.MethodPost, transitPath+"sign/"+derived, body), "signature"))
 }
 
+// keptLookups has a use count rotate a key that serves lookups, which keeps them on its first version.
+func (m *populator) keptLookups() {
+	const key = "kept-lookups"
+	body := object{"input": b64("message")}
+	m.vault(http.MethodPost, transitPath+"keys/"+key, nil)
+	stored := m.vault(http.MethodPost, transitPath+"hmac/"+key, body)
+
+	m.command("context", "change", key, "--rotate-after", "1")
+	m.await("the rotation by count", func() bool {
+		return m.do("owner", http.MethodGet, contextsPath+"/"+key, nil)["lookup_version"] == 1.0
+	})
+	m.recordTransit("hmac", key, body, pick(stored, "hmac"))
+}
+
 // recreatedTransitKeys gives the names of deleted transit keys to new ones. It recovers the keys that this sets aside,
 // which are still encrypted for their first names.
 func (m *populator) recreatedTransitKeys() {

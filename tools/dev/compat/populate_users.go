@@ -113,7 +113,8 @@ func (m *populator) policies() {
 	m.do("olga", http.MethodPut, "/api/v1/settings", settings)
 	for _, v := range objectsAt(m.do("olga", http.MethodGet, contextsPath+"/records/versions", nil), "versions") {
 		if v["version"] == 1.0 {
-			m.do("olga", http.MethodPost, "/api/v1/key-versions/"+stringAt(v, "key_id")+"/destroy", object{"reason": "nobody needs it", "wait_days": 30})
+			body := object{"reason": "nobody needs it", "wait_days": 30, "force": true} // it has just been used
+			m.do("olga", http.MethodPost, "/api/v1/key-versions/"+stringAt(v, "key_id")+"/destroy", body)
 		}
 	}
 	// Create a key version in each lifecycle state.
@@ -122,11 +123,12 @@ func (m *populator) policies() {
 		m.do("owner", http.MethodPost, contextsPath+"/states/rotate", nil)
 	}
 	for _, v := range objectsAt(m.do("owner", http.MethodGet, contextsPath+"/states/versions", nil), "versions") {
-		acts := map[any]string{3.0: "compromise", 4.0: "destroy", 5.0: "suspend"}
+		acts := map[any]string{2.0: "destroy", 3.0: "compromise", 4.0: "destroy", 5.0: "suspend"}
 		if act := acts[v["version"]]; act != "" {
 			body := object{"reason": "of a release"}
 			if act == "destroy" {
 				body["wait_days"] = 30
+				body["force"] = v["version"] == 2.0
 			}
 			m.do("owner", http.MethodPost, "/api/v1/key-versions/"+stringAt(v, "key_id")+"/"+act, body)
 		}
