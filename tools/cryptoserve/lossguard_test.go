@@ -14,3 +14,13 @@ func TestVersionViewsShowAForcedDestruction(t *testing.T) {
 		t.Errorf("got %s, want the destruction marked as forced", got)
 	}
 }
+
+func TestHealthyStatusSaysWhyATaskWaits(t *testing.T) {
+	status := wire.Cluster{
+		Health:  &wire.HealthReport{Status: wire.HealthHealthy},
+		Backlog: []wire.Backlog{{Type: "destruction", Waiting: 1, Reason: "it was used"}},
+	}
+	if got := fmt.Sprint(clusterStatusView(status, false)); !strings.Contains(got, "1 waiting, because it was used") {
+		t.Errorf("got %s, want the reason", got)
+	}
+}
