@@ -293,7 +293,8 @@ func TestClientDeletionKeepsItsDate(t *testing.T) {
 func TestUnreadBackupTargetStopsUnforcedErasures(t *testing.T) {
 	t.Parallel()
 	targets, path := testbed.NewTargets(t)
-	site := testbed.NewBackupFixture(t, targets, path, testbed.SearchOwnLog)
+	var config engine.Config
+	site := testbed.NewBackupFixture(t, targets, path, testbed.SearchOwnLog, func(c *engine.Config) { config = *c })
 	w := &erasures{Fixture: site.Fixture}
 	w.FreezeClock()
 	site.Create("local")
@@ -305,6 +306,12 @@ func TestUnreadBackupTargetStopsUnforcedErasures(t *testing.T) {
 	tenantExists := func() bool { return w.Store.View().Tenant(leaving).Record() != nil }
 
 	w.Check(os.Rename(path, path+"-unmounted"))
+	w.Engine.Close()
+	restarted, err := engine.New(config)
+	w.Check(err)
+	t.Cleanup(restarted.Close)
+	w.Engine = restarted
+
 	w.Advance(week)
 	site.RunBackupTasks(0)
 	w.wantErased(0, forced, true)
