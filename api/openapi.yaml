@@ -9019,8 +9019,8 @@ paths:
       description: >-
         The responding node's HSM generates the key, which is then copied to every other node's HSM. It becomes active
         once all nodes hold it, and custodians or a standby do too; list the master keys to follow progress. Otherwise it
-        stays pending, and repeating the request with the same options confirms that the off-site HSM copy has it.
-        Existing keys remain under the previous master key.
+        stays pending. To confirm that the off-site HSM copy has it, repeat the request with the same options, and set
+        generation to its number. Any other unforced request fails with a conflict while a key is pending. Existing keys remain under the previous master key.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -15085,7 +15085,8 @@ components:
           maximum: 4294967295
           description: >-
             The number of the new generation. If the HSM already holds keys with that number that are not marked with a
-            cluster ID, the cluster uses them. The default is the next free number.
+            cluster ID, the cluster uses them. The default is the next free number. The number of the pending generation
+            confirms its off-site copy, so do not retry such a request blindly.
     HSMKeys:
       type: object
       additionalProperties: false

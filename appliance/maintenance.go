@@ -2,7 +2,6 @@ package appliance
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +97,7 @@ func sharedPINAdvice(sharing, unknown []string) (text string) {
 const custodiansTimeout = 5 * time.Minute
 
 // SetCustodians wraps the cluster's keys under the recovery key from a key ceremony, replacing any previous ceremony.
-// After a replacement, it rotates the cluster's master key.
+// After a replacement, it rotates the cluster's master key, and fails if that does not finish.
 // The server process on this host must be stopped. The change is committed through the Raft log, so it requires a
 // quorum.
 func SetCustodians(ctx context.Context, cfg config.Config, file string, out io.Writer, log *slog.Logger) (err error) {
@@ -122,15 +121,7 @@ func SetCustodians(ctx context.Context, cfg config.Config, file string, out io.W
 	if _, err = n.engine.MasterKeys.SetCustodians(ctx, n.custodiansCall(), c); err != nil {
 		return err
 	}
-
-	warning := n.revokeOldShares(ctx)
-	c = n.cluster.View().Custodians() // with the new master key
-	_, err = fmt.Fprintf(out, "wrapped the keys of %s for ceremony %s; recovery requires %d of %d shares\nrecovery "+
-		"key %s: verify that it matches the shares\nmaster key %s: write it on every share\nonly new backups "+
-		"include the wrapped keys: start the node and create a backup\n%s%s",
-		n.identity.ClusterID, c.ID, c.Needed, c.Shares, ceremony.RecoveryFingerprint(c), ceremony.MasterCheckValue(c),
-		ceremony.LaterGenerations(c), cmp.Or(warning, oldSharesNote(c)))
-	return err
+	return n.finishCeremony(ctx, out)
 }
 
 // custodiansCall returns the call with which SetCustodians and initial setup commit the result of a key ceremony.

@@ -3,25 +3,39 @@ package appliance
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"time"
 
+	"cryptoserve/appliance/internal/ceremony"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/sys/deadline"
 	"cryptoserve/engine/sys/seam"
 )
 
-// revokeOldShares rotates the cluster's master key if replaced custodians can recover it, so that the node takes no further
-// backup that their shares open. It returns a line for the operator if they still do.
-func (n *node) revokeOldShares(ctx context.Context) string {
-	err := n.rotateForNewShares(ctx)
-	remaining := n.engine.MasterKeys.OldShares()
-	if err == nil || remaining == nil {
-		return ""
+// finishCeremony rotates the cluster's master key if replaced custodians can recover it, and reports the installed ceremony.
+// It fails if their shares still open new backups.
+func (n *node) finishCeremony(ctx context.Context, out io.Writer) error {
+	rotation := n.rotateForNewShares(ctx)
+
+	c := n.cluster.View().Custodians() // with the new master key
+	_, err := fmt.Fprintf(out, "wrapped the keys of %s for ceremony %s; recovery requires %d of %d shares\nrecovery "+
+		"key %s: verify that it matches the shares\nmaster key %s: write it on every share\n%s",
+		n.identity.ClusterID, c.ID, c.Needed, c.Shares, ceremony.RecoveryFingerprint(c), ceremony.MasterCheckValue(c),
+		ceremony.LaterGenerations(c))
+	if err != nil {
+		return err
 	}
 
-	return "WARNING: the earlier shares still open new backups, because the master key is not rotated yet: " +
-		err.Error() + "\nStart the node. " + remaining.NextStep + "\n"
+	if rotation != nil {
+		return fmt.Errorf("the earlier shares still open new backups, because the master key is not rotated yet: %w\n"+
+			"To finish, fix the cause, and repeat this command or start the node. Once it runs, 'cryptoserve status' reports "+
+			"old-shares-valid with the remaining step", rotation)
+	}
+
+	_, err = fmt.Fprint(out, "only new backups include the wrapped keys: start the node and create a backup\n", oldSharesNote(c))
+	return err
 }
 
 // oldSharesNote says what the shares from before a ceremony still yield after the rotation, or returns "" if there are none.

@@ -3079,8 +3079,9 @@ func (c *Client) MasterKeys(ctx context.Context) (wire.MasterKeys, error) {
 //
 // The responding node's HSM generates the key, which is then copied to every other node's HSM. It becomes active
 // once all nodes hold it, and custodians or a standby do too; list the master keys to follow progress. Otherwise it
-// stays pending, and repeating the request with the same options confirms that the off-site HSM copy has it.
-// Existing keys remain under the previous master key.
+// stays pending. To confirm that the off-site HSM copy has it, repeat the request with the same options, and set
+// generation to its number. Any other unforced request fails with a conflict while a key is pending. Existing keys
+// remain under the previous master key.
 //
 // It calls POST /api/v1/cluster/master-keys. It is not retried if the outcome of an attempt is unknown. It may take
 // minutes; see Config.KeygenTimeout.

@@ -4401,7 +4401,8 @@ type RotateMasterKeyRequest struct {
 	// The name or ID of a tenant that gets a dedicated master key. If omitted, the cluster's master key is rotated.
 	Tenant string `json:"tenant,omitempty"`
 	// The number of the new generation. If the HSM already holds keys with that number that are not marked with a
-	// cluster ID, the cluster uses them. The default is the next free number.
+	// cluster ID, the cluster uses them. The default is the next free number. The number of the pending generation
+	// confirms its off-site copy, so do not retry such a request blindly.
 	Generation uint32 `json:"generation,omitempty"`
 }
 

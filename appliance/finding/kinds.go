@@ -137,7 +137,7 @@ var Kinds = []Kind{
 	node("clock-untrusted", Ticket, "The system clock is far from the node's reference time"),
 	cluster("clock-skew", Ticket, "The nodes' clocks differ by more than a second"),
 	// Maintenance is unfinished, or the service is slow.
-	cluster("old-shares-valid", Ticket, "Replaced custodian shares still open new backups"),
+	cluster("old-shares-valid", Ticket, "Replaced custodian shares still open later backups"),
 	cluster("master-key-rotation-stalled", Ticket, "A master key rotation is stalled"),
 	cluster("master-key-rotation-waiting", Ticket, "A new master key is pending until an operator confirms or forces it"),
 	node("configuration-not-taken", Ticket, "The node failed to load its new configuration"),

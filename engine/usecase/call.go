@@ -20,7 +20,8 @@ type Call struct {
 	Receipt   audit.Receipt
 	// Background marks a request that the console makes without a user's action.
 	Background bool
-	// Force makes the loss guard let the request through. Only the handlers of users' requests set it.
+	// Force makes the loss guard let the request through. The handlers of users' requests set it, and so
+	// does a task that completes a request which was forced.
 	Force bool
 	// Warning is set if the response must say that forcing had only part of its effect.
 	Warning string

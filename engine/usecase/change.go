@@ -134,6 +134,15 @@ func (b *Base) GuardCommand(s *rbac.Subject, user *entity.User, cmd command.Comm
 	}, nil
 }
 
+// CommitGuarded commits a user's command as one step of an operation whose start is already audited.
+func (b *Base) CommitGuarded(ctx context.Context, c *Call, user *entity.User, cmd command.Command) error {
+	guarded, err := b.GuardCommand(c.Subject, user, cmd)
+	if err != nil {
+		return err
+	}
+	return b.Commit(ctx, c, guarded)
+}
+
 // CommitRecorded commits a command that is already authorized. It writes an audit record first, so that the write is
 // audited even if the final record cannot be written.
 func (b *Base) CommitRecorded(ctx context.Context, c *Call, r *audit.Record, cmd command.Command) error {

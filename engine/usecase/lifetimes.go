@@ -50,7 +50,7 @@ var (
 	ApprovalValidity = declareLifetime(allPages(TenantView.ApprovalsIn), func(r *entity.Approval) clock.Lifetime {
 		return clock.Lifetime{ID: r.ID, Start: r.CreatedAt, End: r.ExpiresAt}
 	})
-	consentValidity = declareLifetime(consents, func(r entity.Consent) clock.Lifetime {
+	ConsentValidity = declareLifetime(consents, func(r entity.Consent) clock.Lifetime {
 		return clock.Lifetime{ID: r.Request + r.By, Start: r.At, End: r.Expiry()}
 	})
 	RestoreValidity = declareLifetime(View.BackupRuns, func(r *entity.BackupRun) clock.Lifetime {

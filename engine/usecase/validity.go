@@ -20,7 +20,7 @@ func (b *Base) Revived(v Validity) bool { return b.Guard.StoredRevived(v.lifetim
 // CheckConsents fails if a consent to the request is open only because the system clock was set back.
 func (b *Base) CheckConsents(p entity.DualControl, request string) error {
 	for _, c := range p.Cluster.Consents {
-		if c.Request == request && c.Open(p.At) && b.Revived(consentValidity(c)) {
+		if c.Request == request && c.Open(p.At) && b.Revived(ConsentValidity(c)) {
 			return ErrRequestRevived
 		}
 	}

@@ -22,6 +22,8 @@ const masterKeyPoll = time.Second
 // masterKeyWait is the default time to wait for that.
 const masterKeyWait = 5 * time.Minute
 
+const rotateMasterKeyAct = "cluster.master-key-rotate"
+
 func (a *app) rotateMasterKeyCommand() *cobra.Command {
 	var req wire.RotateMasterKeyRequest
 	var wait time.Duration
@@ -34,7 +36,8 @@ existing data can still be decrypted.
 
 The new master key becomes active once every node has it, and custodians or a standby do
 too. Otherwise it stays pending, and the command shows its check value. Update your
-off-site HSM copy, and repeat the command to confirm that the copy has the key. --force
+off-site HSM copy, and repeat the command to confirm that the copy has the key. Without a
+terminal, that needs --yes, so never pass --yes in a job that repeats unattended. --force
 activates the key without a copy; use it if the previous key is lost or exposed.
 
 With --rotate-keys, every context and named key is rotated afterward, so that the old
@@ -58,7 +61,12 @@ vendor's utility, it becomes the new master key. After a restore from a backup, 
 might belong to the original cluster, so it is used only if you pass its number with
 --generation.`,
 		Example: "  cryptoserve cluster rotate-master-key\n  cryptoserve cluster rotate-master-key --tenant acme --rotate-keys --force",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.rotateMasterKey(cmd.Context(), req, wait) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.confirmRotation(cmd, &req); err != nil {
+				return err
+			}
+			return a.rotateMasterKey(cmd.Context(), req, wait)
+		},
 	}
 	cmd.Flags().BoolVar(&req.RotateKeys, "rotate-keys", false, "also rotate every context and named key")
 	cmd.Flags().StringVar(&req.Tenant, "tenant", "", "create or rotate the dedicated master key of the tenant with "+
@@ -67,9 +75,42 @@ might belong to the original cluster, so it is used only if you pass its number 
 	cmd.Flags().DurationVar(&wait, "wait", masterKeyWait, "maximum time to wait for the new key to become active; "+
 		"0 returns immediately")
 	addForceFlag(cmd, &req.Force, "the new key has no off-site copy, or --rotate-keys changes lookups")
-	tenant := func(*client.Client, context.Context, []string) (string, error) { return req.Tenant, nil }
-	return a.requireConfirmation("cluster.master-key-rotate", false, tenant, cmd)
+	cmd.Flags().Bool("yes", false, "skip the confirmation prompt, which for a pending key confirms its off-site copy")
+	cmd.Annotations = map[string]string{operationAnnotation: rotateMasterKeyAct}
+	return cmd
 }
+
+// confirmRotation asks for confirmation. The node takes a request that names the pending generation as a confirmation of its
+// off-site copy, so req names it only if the user has answered the prompt or passed --yes.
+func (a *app) confirmRotation(cmd *cobra.Command, req *wire.RotateMasterKeyRequest) error {
+	var pending wire.MasterKey
+	if !req.Force {
+		keys, err := call(cmd.Context(), a, (*client.Client).MasterKeys) // first, so that the prompt describes no earlier state
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(keys.Generations, isPending); i >= 0 {
+			pending = keys.Generations[i]
+		}
+	}
+
+	tenant := func(*client.Client, context.Context, []string) (string, error) { return req.Tenant, nil }
+	if err := a.confirmOperation(cmd, rotateMasterKeyAct, false, tenant, nil); err != nil {
+		return err
+	}
+
+	yes, _ := cmd.Flags().GetBool("yes")
+	confirmed := yes || isTerminal(a.stdin)
+	switch {
+	case confirmed && pending.AwaitsOperator:
+		req.Generation = cmp.Or(req.Generation, pending.Generation)
+	case !confirmed && req.Generation == pending.Generation:
+		req.Generation = 0 // the node's error shows the check value and asks for --yes
+	}
+	return nil
+}
+
+func isPending(m wire.MasterKey) bool { return m.ActiveAt == "" && m.RetiredAt == "" }
 
 func (a *app) rotateMasterKey(ctx context.Context, req wire.RotateMasterKeyRequest, wait time.Duration) error {
 	started, err := call(ctx, a, withArg((*client.Client).RotateMasterKey, req))

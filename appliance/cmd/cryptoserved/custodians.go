@@ -83,7 +83,8 @@ trusted wrapping needs no such PIN, but accepts only a CEREMONY that was created
 
 If the cluster already has custodians, the command also rotates the cluster's master key,
 so that the earlier shares open no later backup. If the rotation cannot finish, the command
-warns, and the status reports old-shares-valid until the key is rotated.
+fails. The status then reports old-shares-valid until the key is rotated and the backups
+from that period are deleted.
 
 The earlier shares still open earlier backups. Those yield the keys and secrets of that
 time, including the tenants' own master keys. No data key or tenant's master key is rotated,

@@ -499,8 +499,8 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Replaced custodian shares still open new backups"
-          description: "The master key has not been rotated since the custodians were changed."
+          summary: "Replaced custodian shares still open later backups"
+          description: "The master key was not rotated after the custodians were changed, or backups from that period remain."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveoldsharesvalid
       - alert: CryptoServeConfigurationNotTaken
         expr: cryptoserve_finding{code="configuration-not-taken"} == 1

@@ -56,7 +56,7 @@ type Conditions struct {
 	Clock        *nodes.Problem
 	MasterKey    *nodes.Problem
 	Rotation     *nodes.Problem
-	OldShares    *nodes.Problem // replaced custodian shares open new backups
+	OldShares    *nodes.Problem // replaced custodian shares open later backups
 	Reload       *nodes.Problem // the last configuration reload failed
 	AuditLog     *nodes.Problem // a signed audit log was forked
 	Unsigned     *nodes.Problem // an audit log is no longer being signed

@@ -13,7 +13,7 @@ import (
 type Rotation struct {
 	Pending     *entity.MasterKey
 	Description string // the generation and its check value
-	Confirms    bool   // repeating the request confirms the off-site copy
+	Confirms    bool   // a request that names the generation confirms its off-site copy
 }
 
 // planRotateMasterKey takes a tenant as its target, or "" for the cluster's master key.
@@ -27,7 +27,7 @@ func planRotateMasterKey(f *Facts, tenant string) (*Plan, error) {
 	effects := []Effect{
 		effect("Every node keeps serving. The previous master key is kept for existing data."),
 		effect("The new master key stays pending until all nodes have it, and until custodians or a standby hold it or you " +
-			"confirm its off-site copy by repeating the request. Forcing activates it without a copy."),
+			"confirm its off-site copy. Forcing activates it without a copy."),
 	}
 	kept := versionListEffects(f.CertifiedVersions, tenant,
 		"Even if their keys are rotated too, certified versions keep signing until an administrator withdraws them.")

@@ -65,7 +65,7 @@ var fields = []struct {
 		"ExpiresAt DecidedAt"},
 	{entity.MasterKey{}, "Check Holders.Transfer", "Generation BeganAt LeftAt Holders.HeldAt Holders.Request Holders.Covers " +
 		"ResealRequests.At"},
-	{entity.Custodians{}, "PrivateKey Commitments Keys.Transfer Keys.Proof", "MadeAt PublicKey ChangedAt"},
+	{entity.Custodians{}, "PrivateKey Commitments Keys.Transfer Keys.Proof", "MadeAt PublicKey ChangedAt First"},
 }
 
 // recoveryFields are ignored in every record type. The state machine maintains them for restores.

@@ -25,20 +25,24 @@ type Custodians struct {
 	// Keys holds each master key generation, wrapped under PublicKey.
 	Keys []CustodianKeys `cbor:"8,keyasint,omitempty"`
 	// ChangedAt is when an operator installed the ceremony in an existing cluster, or 0. A ceremony file cannot set it.
-	// It is negated if the cluster had no custodians before, which every protocol version can store. Release 1.6.0 did not
-	// negate it, so all of its changes count as replacements. Read it with InstalledAt or ReplacedAt.
 	ChangedAt int64 `cbor:"9,keyasint,omitempty" since:"8"`
+	// First is set with ChangedAt if the cluster had no custodians before. Earlier protocol versions cannot store it, so
+	// all of their changes count as replacements.
+	First bool `cbor:"10,keyasint,omitempty" since:"9"`
 }
-
-// InstalledAt returns when an operator installed the ceremony in an existing cluster, or 0.
-func (c *Custodians) InstalledAt() int64 { return max(c.ChangedAt, -c.ChangedAt) }
 
 // ReplacedAt returns when the ceremony replaced an earlier one, or 0. The receiver may be nil.
 func (c *Custodians) ReplacedAt() int64 {
-	if c == nil {
+	if c == nil || c.First {
 		return 0
 	}
-	return max(c.ChangedAt, 0)
+	return c.ChangedAt
+}
+
+// ReplacedSince reports whether the ceremony replaced shares that can recover a master key with the given BeganAt. That
+// includes a key that was still pending at the replacement. The receiver may be nil.
+func (c *Custodians) ReplacedSince(beganAt int64) bool {
+	return c.ReplacedAt() != 0 && beganAt <= c.ReplacedAt()
 }
 
 // CustodianKeys is one generation of the master key and wrapping keys, identified by its key check values.

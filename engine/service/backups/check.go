@@ -68,6 +68,8 @@ type backupChecker struct {
 	result  atomic.Pointer[checkResult]
 	written atomic.Pointer[writtenBackup]
 
+	oldShares atomic.Pointer[oldShareSearch]
+
 	running chan struct{} // semaphore, held while a check runs
 	read    map[fileVersion]readResult
 
@@ -154,6 +156,7 @@ func (s *Service) checkBackups(ctx context.Context, limit time.Duration) {
 	}
 	p := &checkPass{f: s, listed: map[string]listing{}, read: map[fileVersion]readResult{}}
 	p.remoteTargets = sync.OnceValue(func() []BackupTarget { return s.remoteTargets(ctx) })
+	defer p.findOldShareBackups(ctx)
 	result, err := p.run(ctx)
 	if err != nil || s.runs.ctx.Err() != nil || ctx.Err() != nil && limit < checkTimeout {
 		return // the check was inconclusive; an HSM outage is reported separately

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
@@ -18,8 +18,6 @@ import (
 
 // This file applies dual control to retention. A request is stored as an entity.Consent whose ID spells out the new
 // schedule with its revision, so any other change of the schedule outdates it.
-
-const scheduleRequestFormat = "retention_%d_%d_%d_%d_%d_%d_%d_"
 
 // ScheduleRequest is an operator's consent to a schedule that weakens retention.
 type ScheduleRequest struct {
@@ -31,15 +29,24 @@ type ScheduleRequest struct {
 }
 
 func scheduleRequestID(s *entity.BackupSchedule) string {
-	return fmt.Sprintf(scheduleRequestFormat,
-		s.Revision, s.EveryMinutes, s.Keep, s.Days, s.Weeks, s.Months, s.RehearseMinutes) + s.Target
+	return fmt.Sprintf("retention_%d_%d_%d_%d_%d_%d_%d_%s",
+		s.Revision, s.EveryMinutes, s.Keep, s.Days, s.Weeks, s.Months, s.RehearseMinutes, s.Target)
 }
 
+// parseScheduleRequestID is the inverse of scheduleRequestID. It returns false for the ID of another kind of request.
 func parseScheduleRequestID(id string) (s entity.BackupSchedule, ok bool) {
-	_, err := fmt.Sscanf(strings.ReplaceAll(id, "_", " "), strings.ReplaceAll(scheduleRequestFormat, "_", " "),
-		&s.Revision, &s.EveryMinutes, &s.Keep, &s.Days, &s.Weeks, &s.Months, &s.RehearseMinutes)
-	s.Target, ok = strings.CutPrefix(id, scheduleRequestID(&s))
-	return s, ok && err == nil
+	const fields = 9 // the kind, seven numbers and the target, which may contain underscores
+	parts := strings.SplitN(id, "_", fields)
+	if len(parts) != fields {
+		return s, false
+	}
+
+	for i, field := range []*uint32{&s.Revision, &s.EveryMinutes, &s.Keep, &s.Days, &s.Weeks, &s.Months, &s.RehearseMinutes} {
+		number, _ := strconv.ParseUint(parts[1+i], 10, 32) // an invalid number fails the final comparison
+		*field = uint32(number)
+	}
+	s.Target = parts[fields-1]
+	return s, scheduleRequestID(&s) == id
 }
 
 // ScheduleRequests returns the open consents to changing the current schedule, oldest first.
@@ -115,46 +122,30 @@ func interval(s *entity.BackupSchedule) time.Duration {
 	return time.Duration(s.EveryMinutes) * time.Minute
 }
 
-// approveSchedule checks that a user may replace the schedule, whose revision next has. If the user is the second
-// approver, it returns the command that uses up the request. If one is needed, it records the request and fails.
+// approveSchedule checks that a user may replace the schedule, whose revision next has. If a second operator is needed, it
+// stores the request and fails.
 func (s *Service) approveSchedule(
-	ctx context.Context, c *usecase.Call, user *entity.User, next *entity.BackupSchedule,
-) ([]command.Command, error) {
+	ctx context.Context, c *usecase.Call, r *audit.Record, user *entity.User, next *entity.BackupSchedule,
+) error {
 	view := s.store.View()
-	rule := nodes.DualControl(view, s.now().UnixMilli())
-	if user == nil || rule.Satisfied(nil, user) {
-		return nil, nil
+	if user == nil || nodes.DualControl(view, s.now().UnixMilli()).Satisfied(nil, user) {
+		return nil
 	}
 	if next.Revision != currentSchedule(view).Revision { // the comparison would be with another schedule
-		return nil, fault.New(fault.Conflict, opBackup, "the backup schedule has changed; read it again")
+		return fault.New(fault.Conflict, opBackup, "the backup schedule has changed; read it again")
 	}
 
 	weaker := weakenings(view, next)
 	if len(weaker) == 0 {
-		return nil, nil
+		return nil
 	}
 
-	consent := command.SetConsent{Request: scheduleRequestID(next), By: user.ID, At: rule.At}
-	if rule.SatisfiedFor(consent.Request, nil, user) {
-		consent.Use = true
-		return []command.Command{consent}, nil
+	request := nodes.OperatorRequest{ID: scheduleRequestID(next), What: "a change that " + strings.Join(weaker, " and ")}
+	err := nodes.RequireSecondOperator(ctx, s.base, c, r, user, request)
+	if r.Cause == nodes.CauseAsked {
+		r.Resource = request.ID // no other record has the requested schedule
 	}
-
-	what := "a change that " + strings.Join(weaker, " and ")
-	for _, r := range ScheduleRequests(view, rule.At) {
-		if r.Request == consent.Request && r.By == user.ID {
-			return nil, nodes.RepeatedRequestError(rule, user, what, r.Expiry())
-		}
-	}
-
-	r := c.Begin(rbac.SetBackupSchedule)
-	r.Resource = consent.Request
-	r.Cause = "asked"
-	if err := s.base.CommitAs(ctx, c, &r, user, consent); err != nil {
-		return nil, err
-	}
-	return nil, nodes.SecondApproverError(rule, user, what, user.Name+" has requested it, and another operator must run "+
-		"the same command or 'cryptoserve approval approve "+consent.Request+"' within 24 hours.")
+	return err
 }
 
 // retentionOf returns the policy of a schedule. Under dual control, extra backups must not expire the others, because

@@ -14,6 +14,7 @@ import (
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/confirmation"
+	"cryptoserve/engine/usecase"
 )
 
 // controlledSite is a site with dual control, two operators and an hourly schedule.
@@ -103,6 +104,20 @@ func TestRetentionRequestsEnd(t *testing.T) {
 
 	weaker.Revision++
 	k.wantDenied(k.first, weaker)
+}
+
+func TestClockSetbackRevivesNoRetentionRequest(t *testing.T) {
+	t.Parallel()
+	var uptime testbed.Uptime
+	k := newControlledSite(t, uptime.Guard(t))
+	weaker := k.schedule()
+	weaker.Keep = 1
+	k.wantDenied(k.first, weaker)
+
+	uptime.PassAndSetBack(k.Fixture, 2*testbed.Day)
+	if err := k.set(k.second, weaker); !errors.Is(err, usecase.ErrRequestRevived) {
+		t.Errorf("got %v, want %v", err, usecase.ErrRequestRevived)
+	}
 }
 
 func TestInvariant17ManualBackupsExpireNoOthers(t *testing.T) {

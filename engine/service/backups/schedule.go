@@ -57,7 +57,8 @@ func (s *Service) runSchedule(schedule *entity.BackupSchedule, now time.Time, le
 	dest, err := s.destination(schedule.Target)
 	backups, rehearsals := s.summarizeRuns(false, now), s.summarizeRuns(true, now)
 	scheduled := backups.due(schedule.EveryMinutes, now)
-	backUp := s.shouldStartRun(false, scheduled || s.triggerDue(backups, now), backups, now, leads, err == nil)
+	triggered := s.triggerDue(backups, now) && !s.awaitsNewMasterKey(now)
+	backUp := s.shouldStartRun(false, scheduled || triggered, backups, now, leads, err == nil)
 	rehearse := s.shouldStartRun(true, rehearsals.due(schedule.RehearseMinutes, now), rehearsals, now, leads, err == nil)
 	if !backUp && !rehearse || !s.runs.acquire(0) { // if busy, retry in the next round
 		return
@@ -248,30 +249,42 @@ func (s *Service) SetBackupSchedule(
 ) (*entity.BackupSchedule, error) {
 	r := c.Begin(rbac.SetBackupSchedule)
 	r.Resource = schedule.Target
-	err := s.base.ChangeAll(ctx, c, &r, rbac.SetBackupSchedule, func(user *entity.User) ([]command.Command, error) {
-		target, err := s.target(schedule.Target)
-		if err != nil {
-			return nil, err
-		}
-		if len(s.BackupTargets()) == 1 {
-			schedule.Target = target.Name
-		}
-		if err := schedule.Validate(); err != nil {
-			return nil, fault.New(fault.Malformed, opBackup, err.Error())
-		}
+	user, err := s.base.AuthorizeUser(c, rbac.SetBackupSchedule)
+	if err == nil {
+		err = s.completeSchedule(&schedule)
+	}
+	if err != nil {
+		return nil, s.base.Finish(c, &r, err)
+	}
 
-		approval, err := s.approveSchedule(ctx, c, user, &schedule)
-		if err != nil {
-			return nil, err
+	err = s.base.AuditBeforeAndAfter(c, &r, func() error {
+		if err := s.approveSchedule(ctx, c, &r, user, &schedule); err != nil {
+			return err
 		}
 
 		schedule.Revision++
-		return append(approval, command.SetBackupSchedule{Schedule: schedule}), nil
+		return s.base.CommitGuarded(ctx, c, user, command.SetBackupSchedule{Schedule: schedule})
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &schedule, nil
+}
+
+// completeSchedule fills in the only target, and validates the schedule.
+func (s *Service) completeSchedule(schedule *entity.BackupSchedule) error {
+	target, err := s.target(schedule.Target)
+	if err != nil {
+		return err
+	}
+	if len(s.BackupTargets()) == 1 {
+		schedule.Target = target.Name
+	}
+
+	if err := schedule.Validate(); err != nil {
+		return fault.New(fault.Malformed, opBackup, err.Error())
+	}
+	return nil
 }
 
 // BackupSchedule returns the backup schedule, or nil if there is none.

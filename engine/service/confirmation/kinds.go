@@ -285,23 +285,14 @@ func (s *Service) openApproverChanges(view usecase.View, reader *entity.User, no
 		if c.Change == nil || !c.Open(now) {
 			continue
 		}
-		id := nodes.ApproverRequestID(view, c.Change)
-		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == id }); i >= 0 {
-			list[i].approvedBy, list[i].ExpiresAt = append(list[i].approvedBy, c.By), c.Expiry()
-			continue
-		}
+
 		resource := c.Change.String()
 		if cluster.Approvers == nil {
 			resource = "enable " + strings.Join(c.Change.Add, " ")
 		}
-		list = append(list, Request{
-			ID: id, Act: string(rbac.ChangeDualControl), Resource: resource, by: c.By,
-			ResourceName: s.withUserNames(view, reader, resource),
-			Details:      s.approverDetails(view, reader, c.Change), CreatedAt: c.At, ExpiresAt: c.Expiry(),
-			drop: func(ctx context.Context, by *entity.User) error {
-				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
-				return err
-			},
+		list = s.addConsent(list, c, now, Request{
+			ID: nodes.ApproverRequestID(view, c.Change), Act: string(rbac.ChangeDualControl), Resource: resource,
+			ResourceName: s.withUserNames(view, reader, resource), Details: s.approverDetails(view, reader, c.Change),
 		})
 	}
 	return list
@@ -342,19 +333,10 @@ func (s *Service) approverDetails(view usecase.View, reader *entity.User, c *ent
 
 func (s *Service) openCertificateChanges(view usecase.View, _ *entity.User, now int64) (list []Request) {
 	for _, c := range nodes.CertificateConsents(view, now) {
-		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == c.Request }); i >= 0 {
-			list[i].approvedBy, list[i].ExpiresAt = append(list[i].approvedBy, c.By), c.Expiry()
-			continue
-		}
 		name := s.nodes.Name(c.Node)
-		list = append(list, Request{
+		list = s.addConsent(list, c.Consent, now, Request{
 			ID: c.Request, Act: string(rbac.InstallNodeCertificate), Resource: name, Node: c.Node, Digest: c.Digest,
-			Details:   []string{"replaces the API certificate of " + name + " with " + c.Digest},
-			CreatedAt: c.At, ExpiresAt: c.Expiry(), by: c.By,
-			drop: func(ctx context.Context, by *entity.User) error {
-				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
-				return err
-			},
+			Details: []string{"replaces the API certificate of " + name + " with " + c.Digest},
 		})
 	}
 	return list

@@ -1,12 +1,9 @@
 package confirmation
 
 import (
-	"context"
 	"fmt"
-	"slices"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/usecase"
@@ -20,20 +17,10 @@ func (s *Service) openRetentionChanges(view usecase.View, _ *entity.User, now in
 		if !isActive(view, c.By) {
 			continue
 		}
-		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == c.Request }); i >= 0 {
-			list[i].approvedBy = append(list[i].approvedBy, c.By)
-			list[i].ExpiresAt = c.Expiry()
-			continue
-		}
 
-		list = append(list, Request{
+		list = s.addConsent(list, c.Consent, now, Request{
 			ID: c.Request, Act: string(rbac.SetBackupSchedule), Resource: c.Schedule.Target, Schedule: &c.Schedule,
-			Details:   append(c.Weakenings, describeSchedule(&c.Schedule)),
-			CreatedAt: c.At, ExpiresAt: c.Expiry(), by: c.By,
-			drop: func(ctx context.Context, by *entity.User) error {
-				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
-				return err
-			},
+			Details: append(c.Weakenings, describeSchedule(&c.Schedule)),
 		})
 	}
 	return list

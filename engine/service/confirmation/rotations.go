@@ -1,12 +1,9 @@
 package confirmation
 
 import (
-	"context"
 	"fmt"
-	"slices"
 
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/masterkeys"
 	"cryptoserve/engine/usecase"
@@ -27,20 +24,9 @@ func (s *Service) openRotations(view usecase.View, _ *entity.User, now int64) (l
 			continue
 		}
 
-		if i := slices.IndexFunc(list, func(r Request) bool { return r.ID == c.Request }); i >= 0 {
-			list[i].approvedBy = append(list[i].approvedBy, c.By)
-			list[i].ExpiresAt = c.Expiry()
-			continue
-		}
-
 		resource, details := describeRotation(view, rotation)
-		list = append(list, Request{
+		list = s.addConsent(list, c, now, Request{
 			ID: c.Request, Act: string(rbac.RotateMasterKey), Resource: resource, Details: details, Rotation: &rotation,
-			CreatedAt: c.At, ExpiresAt: c.Expiry(), by: c.By,
-			drop: func(ctx context.Context, by *entity.User) error {
-				_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
-				return err
-			},
 		})
 	}
 	return list

@@ -29,6 +29,9 @@ const (
 
 const decisionPrefix = "activation_"
 
+// decisionLead is how long a decision may precede its rotation. A forced request stores it just before the rotation begins.
+const decisionLead = time.Minute
+
 // id returns the consent's request ID. It includes the start time, because a restarted rotation keeps its number.
 func (d decision) id(m *entity.MasterKey) string {
 	return fmt.Sprintf("%s%d_%x_%s", decisionPrefix, m.Generation, m.BeganAt, d)
@@ -36,8 +39,9 @@ func (d decision) id(m *entity.MasterKey) string {
 
 func (s *Service) decided(view usecase.View, m *entity.MasterKey, d decision) bool {
 	id := d.id(m)
-	now := s.now().UnixMilli()
-	return slices.ContainsFunc(view.Cluster().Consents, func(c entity.Consent) bool { return c.Request == id && c.Open(now) })
+	return slices.ContainsFunc(view.Cluster().Consents, func(c entity.Consent) bool {
+		return c.Request == id && s.base.Unexpired(usecase.ConsentValidity(c))
+	})
 }
 
 // dropObsoleteDecisions deletes the decisions on rotations that have ended, which count toward their operator's limit of
@@ -49,10 +53,10 @@ func (s *Service) dropObsoleteDecisions(ctx context.Context, view usecase.View) 
 			continue
 		}
 
-		// The state machine accepts the command only from an enabled operator.
-		operators := nodes.DualControl(view, now).Operators
-		if len(operators) > 0 {
-			drop := command.SetConsent{Request: c.Request, By: operators[0].ID, At: now, Reject: true}
+		// The state machine accepts the command only from an enabled operator. Any other user's decision just expires.
+		isAuthor := func(o *entity.User) bool { return o.ID == c.By }
+		if slices.ContainsFunc(nodes.DualControl(view, now).Operators, isAuthor) {
+			drop := command.SetConsent{Request: c.Request, By: c.By, At: now, Reject: true}
 			_, _ = s.store.Propose(ctx, drop) // the next round retries
 		}
 	}
@@ -64,7 +68,7 @@ func (s *Service) obsolete(view usecase.View, c entity.Consent) bool {
 			return !m.Pending()
 		}
 	}
-	return s.now().Sub(time.UnixMilli(c.At)).Abs() > time.Minute // a decision is stored just before its rotation begins
+	return s.now().Sub(time.UnixMilli(c.At)).Abs() > decisionLead
 }
 
 // lacksCopy reports whether the pending master key m exists only in the HSMs of the primary site, as far as the cluster
@@ -164,8 +168,8 @@ func (s *Service) activationWait(view usecase.View, m *entity.MasterKey, tenant 
 		wait.NextStep = fmt.Sprintf("Run '%s' to list them, and add --force to proceed, or run %s.", repeat, cancel)
 	default:
 		wait.Detail = fmt.Sprintf("Master key generation %d is pending, because no custodians or standby hold it.", m.Generation)
-		wait.NextStep = fmt.Sprintf("Update the off-site HSM copy, and confirm that by repeating '%s'. To activate the key "+
-			"without a copy, add --force. To give it up, run %s.", repeat, cancel)
+		wait.NextStep = fmt.Sprintf("Update the off-site HSM copy, and confirm that by repeating '%s' on a terminal or with "+
+			"--yes. To activate the key without a copy, add --force. To cancel it, run %s.", repeat, cancel)
 	}
 	return wait
 }

@@ -13,12 +13,12 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/backupfile"
-	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/masterkeys"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
 	"cryptoserve/tools/dev/testenv"
@@ -98,14 +98,41 @@ func TestNewMasterKeyWaitsForItsCopy(t *testing.T) {
 			f.requireFault(f.request(testbed.Forced(f.Operator), withKeys), fault.Conflict)
 			f.requireWaiting("no custodians or standby")
 
+			retried := f.request(f.Operator, spec)
+			f.requireFault(retried, fault.Conflict)
+			if kcv := nodes.FormatKCV(f.settle().Check.Master); !strings.Contains(retried.Error(), kcv) {
+				t.Errorf("got %q, want the check value %s", retried, kcv)
+			}
+			f.requireWaiting("no custodians or standby")
+
+			spec.Generation = uint32(i + 2)
 			f.Check(f.request(f.Operator, spec))
-			f.requireActive(uint32(i + 2))
+			f.requireActive(spec.Generation)
 		}
 
 		if left := f.Store.View().Cluster().Consents; len(left) > 0 {
 			t.Errorf("the confirmations outlast their rotations: %v", left)
 		}
 	})
+}
+
+func TestClockSetbackRevivesNoDecision(t *testing.T) {
+	testenv.Slow(t)
+	for name, force := range map[string]bool{"confirmed": false, "forced": true} {
+		t.Run(name, func(t *testing.T) {
+			var uptime testbed.Uptime
+			f := newReportFixture(t, uptime.Guard(t))
+			f.Check(f.request(f.Operator, masterkeys.RotationSpec{}))
+			f.requireWaiting("no custodians or standby")
+
+			decision := *f.Operator
+			decision.Force = force
+			f.Check(f.request(&decision, masterkeys.RotationSpec{Generation: 2}))
+
+			uptime.PassAndSetBack(f.Fixture, 2*testbed.Day)
+			f.requireWaiting("no custodians or standby")
+		})
+	}
 }
 
 func TestForcedActivationIsAudited(t *testing.T) {
@@ -144,7 +171,7 @@ func TestLookupsHoldBackARotationOfTheKeys(t *testing.T) {
 		spec := masterkeys.RotationSpec{RotateKeys: true}
 		f.Check(f.request(f.Operator, spec))
 		f.requireWaiting("no custodians or standby")
-		f.Check(f.request(f.Operator, spec))
+		f.Check(f.request(f.Operator, masterkeys.RotationSpec{RotateKeys: true, Generation: 2}))
 
 		f.serveLookups() // after the confirmation
 		f.requireWaiting("serve lookups")
@@ -202,38 +229,6 @@ func (f reportFixture) approvers() (first, second *usecase.Call) {
 	_, err := f.Engine.Membership.ChangeDualControl(f.T.Context(), f.SignedIn(ann), "enable", []string{ann.ID, bob.ID}, "")
 	f.Check(err)
 	return f.SignedIn(ann), f.SignedIn(bob)
-}
-
-func TestReplacedSharesOpenNoLaterBackup(t *testing.T) {
-	inBothVersions(t, func(t *testing.T, f reportFixture) {
-		service := f.Engine.MasterKeys
-		held, _ := enginetest.Ceremony(t)
-		install := func(id string) {
-			ceremony := *held
-			ceremony.ID = id
-			f.Check(testbed.ErrorOf(service.SetCustodians(t.Context(), f.Appliance(""), &ceremony)))
-		}
-
-		install("00000001")
-		install("00000001")
-		if p := service.OldShares(); p != nil {
-			t.Fatalf("the first ceremony is reported as a replacement: %v", p)
-		}
-
-		f.Check(f.request(f.Operator, masterkeys.RotationSpec{})) // the old shares may get this generation
-		f.SkipAhead(-time.Hour)
-		install("00000002")
-		f.requireActive(2)
-		if service.OldShares() == nil {
-			t.Fatal("a generation from before the replacement ends the finding")
-		}
-
-		f.Check(testbed.ErrorOf(service.RevokeOldShares(t.Context(), f.Appliance(""))))
-		f.requireActive(3)
-		if p := service.OldShares(); p != nil {
-			t.Errorf("the finding outlasts the rotation: %v", p)
-		}
-	})
 }
 
 // versionedBucket is a target that reports deleted backups.

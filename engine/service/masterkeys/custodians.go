@@ -48,12 +48,13 @@ func (s *Service) setCustodians(ctx context.Context, c *usecase.Call, in *entity
 		switch {
 		case setup:
 			next.ChangedAt = 0
-		case current == nil:
-			next.ChangedAt = -s.now().UnixMilli()
-		case current.ID == in.ID && bytes.Equal(current.PublicKey, in.PublicKey):
-			next.ChangedAt = current.ChangedAt // the same shares
+			next.First = false
+		case current != nil && current.ID == in.ID && bytes.Equal(current.PublicKey, in.PublicKey): // the same shares
+			next.ChangedAt = current.ChangedAt
+			next.First = current.First
 		default:
 			next.ChangedAt = s.replacementTime(view)
+			next.First = current == nil && view.Cluster().Since9()
 		}
 
 		var err error

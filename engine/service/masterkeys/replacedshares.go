@@ -3,30 +3,23 @@ package masterkeys
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
 
-// CodeOldSharesValid is the finding for replaced shares that still open new backups.
+// CodeOldSharesValid is the finding for replaced shares that open later backups.
 const CodeOldSharesValid = "old-shares-valid"
 
-// oldSharesOpenBackups reports whether new backups are encrypted under a master key that replaced custodians can recover
-// from an earlier backup. That includes a key that was still pending at the replacement.
-func oldSharesOpenBackups(view usecase.View) bool {
-	replacedAt := view.Custodians().ReplacedAt()
-	if replacedAt == 0 {
-		return false
-	}
-
-	active := masterKeyOf(view, view.Generation(""))
-	return active == nil || active.BeganAt <= replacedAt
-}
+// maxBackupsNamed limits how many backups that finding names.
+const maxBackupsNamed = 20
 
 // beginTime returns the start time for a new rotation. It follows the last replacement of the custodians even if the
-// nodes' clocks differ, because oldSharesOpenBackups depends on that order.
+// nodes' clocks differ, because Custodians.ReplacedSince depends on that order.
 func (s *Service) beginTime(view usecase.View) int64 {
 	return max(s.now().UnixMilli(), view.Custodians().ReplacedAt()+1)
 }
@@ -40,17 +33,18 @@ func (s *Service) replacementTime(view usecase.View) int64 {
 	return at
 }
 
-// OldShares returns a problem while replaced custodian shares still open new backups, or nil.
+// OldShares returns a problem while replaced custodian shares open new backups, or retained ones from after the replacement.
+// Otherwise it returns nil.
 func (s *Service) OldShares() *nodes.Problem {
 	view := s.store.View()
-	if !oldSharesOpenBackups(view) {
-		return nil
+	if !backups.OldSharesOpenNewBackups(view) {
+		return oldShareBackupsProblem(s.backups.OldShareBackups())
 	}
 
-	next := "Run '" + rotateCommand("") + "', and then create a backup."
+	next := "Run '" + rotateCommand("") + "'."
 	if m := pendingRotation(view); m != nil {
-		next = fmt.Sprintf("Let the rotation to generation %d finish; see 'cryptoserve cluster master-key'. If this "+
-			"finding remains, run '%s'. Then create a backup.", m.Generation, rotateCommand(""))
+		next = fmt.Sprintf("Let the rotation to generation %d finish; see 'cryptoserve cluster master-key'. If the shares "+
+			"still open new backups after that, run '%s'.", m.Generation, rotateCommand(""))
 	}
 	return &nodes.Problem{
 		Code: CodeOldSharesValid, NextStep: next,
@@ -59,12 +53,30 @@ func (s *Service) OldShares() *nodes.Problem {
 	}
 }
 
+func oldShareBackupsProblem(ids []string) *nodes.Problem {
+	if len(ids) == 0 {
+		return nil
+	}
+
+	names := strings.Join(ids[:min(len(ids), maxBackupsNamed)], ", ")
+	if more := len(ids) - maxBackupsNamed; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	return &nodes.Problem{
+		Code: CodeOldSharesValid,
+		Detail: "Any earlier shares open these backups, which were created after the custodians were changed and before the " +
+			"master key was rotated: " + names + ".",
+		NextStep: "Run 'cryptoserve backup create', and rehearse the new backup. Then delete the files of these backups from " +
+			"each target, with their copies and noncurrent versions.",
+	}
+}
+
 // RevokeOldShares takes one step toward a cluster master key that replaced custodians cannot recover, and reports whether
 // such a key is active. It begins a rotation once no other is pending. It calls ReconcileMasterKeys, so the node must not
 // be serving.
 func (s *Service) RevokeOldShares(ctx context.Context, c *usecase.Call) (done bool, err error) {
 	view := s.store.View()
-	if !oldSharesOpenBackups(view) {
+	if !backups.OldSharesOpenNewBackups(view) {
 		return true, nil
 	}
 
@@ -82,5 +94,5 @@ func (s *Service) RevokeOldShares(ctx context.Context, c *usecase.Call) (done bo
 	}
 
 	s.ReconcileMasterKeys(ctx)
-	return !oldSharesOpenBackups(s.store.View()), nil
+	return !backups.OldSharesOpenNewBackups(s.store.View()), nil
 }

@@ -35,7 +35,8 @@ const maxSkipped = 1000
 // activates them once every node has them and the loss guard allows it. If this node can already tell that the rotation
 // would fail, RotateMasterKey returns an error without starting it.
 //
-// Repeating the call for a pending key confirms its off-site copy. A forced call, first or repeated, needs no copy.
+// A repeated call that names the pending generation confirms its off-site copy. One that does not may be a blind retry, and
+// fails. A forced call, first or repeated, needs no copy.
 func (s *Service) RotateMasterKey(ctx context.Context, c *usecase.Call, in RotationSpec) (*MasterKeys, error) {
 	r := c.Begin(rbac.RotateMasterKey)
 	by, err := s.base.AuthorizeUser(c, rbac.RotateMasterKey)
@@ -149,13 +150,27 @@ func (s *Service) planRepetition(view usecase.View, m *entity.MasterKey, in Rota
 		step.request = &RotationRequest{Tenant: m.Tenant, Generation: m.Generation, Force: true}
 	case force:
 		step.decision = activationForced
-	case m.Generated() && view.Custodians() == nil:
+	case in.Generation == m.Generation && m.Generated() && view.Custodians() == nil:
 		step.decision = copyConfirmed
 	case !s.awaitsForcing(view, m): // otherwise the loss guard names the lookups
-		return nil, conflictf("the rotation to master key generation %d is already in progress; 'cryptoserve cluster "+
-			"master-key' shows its status", m.Generation)
+		return nil, s.repetitionError(view, m)
 	}
 	return step, nil
+}
+
+// repetitionError rejects a call that neither confirms nor forces the pending master key m.
+func (s *Service) repetitionError(view usecase.View, m *entity.MasterKey) error {
+	const inProgress = "the rotation to master key %s is already in progress; 'cryptoserve cluster master-key' shows its status"
+	switch {
+	case !m.Generated():
+		return conflictf(inProgress, fmt.Sprint("generation ", m.Generation))
+	case !s.awaitsConfirmation(view, m):
+		return conflictf(inProgress, describeGeneration(m))
+	}
+
+	return conflictf("master key %s is pending, because no custodians or standby hold it. Update the off-site HSM copy, and "+
+		"confirm that it has this check value: repeat '%s' on a terminal or with --yes, or repeat the API request with "+
+		"generation %d", describeGeneration(m), repeatCommand(m, tenantName(view, m.Tenant)), m.Generation)
 }
 
 // planBegin returns the command that starts a rotation. The tenant must be an ID.
@@ -179,14 +194,15 @@ func (s *Service) commitRotationStep(
 	ctx context.Context, c *usecase.Call, r *audit.Record, by *entity.User, step *rotationStep,
 ) error {
 	if step.request != nil {
-		if err := s.requireSecondOperator(ctx, c, r, by, *step.request); err != nil {
+		request := nodes.OperatorRequest{ID: step.request.ID(), What: "rotating the keys with a master key"}
+		if err := nodes.RequireSecondOperator(ctx, s.base, c, r, by, request); err != nil {
 			return err
 		}
 	}
 
 	if step.decision != "" { // first, so that a crash cannot leave a forced rotation waiting
 		consent := command.SetConsent{Request: step.decision.id(step.key), By: by.ID, At: s.now().UnixMilli()}
-		if err := s.commitAs(ctx, c, by, consent); err != nil {
+		if err := s.base.CommitGuarded(ctx, c, by, consent); err != nil {
 			return err
 		}
 	}
@@ -194,7 +210,7 @@ func (s *Service) commitRotationStep(
 	if step.begin == nil {
 		return nil
 	}
-	return s.commitAs(ctx, c, by, *step.begin)
+	return s.base.CommitGuarded(ctx, c, by, *step.begin)
 }
 
 // planRotation returns the number of the new master key generation, or an error if this node cannot complete the

@@ -1,17 +1,13 @@
 package masterkeys
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"cryptoserve/engine/access/impact"
-	"cryptoserve/engine/audit"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
 
@@ -60,54 +56,11 @@ func (r RotationRequest) Outdated(view usecase.View) bool {
 
 	pending := pendingRotation(view)
 	if pending != nil && pending.RotateKeys && pending.Tenant == r.Tenant && !r.Force && !restartable(view, pending) {
-		return true // it would confirm the off-site copy instead
+		return true // it would repeat the pending rotation instead
 	}
 
 	used := func(m *entity.MasterKey) bool { return m.Generation >= r.Generation && !m.Pending() }
 	return r.Generation != 0 && slices.ContainsFunc(view.MasterKeys(), used)
-}
-
-// requireSecondOperator uses up another operator's consent to the request. If dual control needs one and there is none, it
-// stores the caller's consent and returns an error that says so.
-func (s *Service) requireSecondOperator(
-	ctx context.Context, c *usecase.Call, r *audit.Record, by *entity.User, request RotationRequest,
-) error {
-	const what = "rotating the keys with a master key"
-	control := nodes.DualControl(s.store.View(), s.now().UnixMilli())
-	consent := command.SetConsent{Request: request.ID(), By: by.ID, At: control.At}
-	if err := s.base.CheckConsents(control, consent.Request); err != nil {
-		return err
-	}
-
-	open := slices.DeleteFunc(slices.Clone(control.Cluster.Consents), func(other entity.Consent) bool {
-		return other.Request != consent.Request || !other.Open(control.At)
-	})
-	own := slices.IndexFunc(open, func(other entity.Consent) bool { return other.By == by.ID })
-
-	switch satisfied := control.SatisfiedFor(consent.Request, nil, by); {
-	case satisfied && len(open) == 0:
-		return nil
-	case satisfied:
-		consent.Use = true
-		return s.commitAs(ctx, c, by, consent)
-	case own >= 0:
-		return nodes.RepeatedRequestError(control, by, what, open[own].Expiry())
-	}
-
-	if err := s.commitAs(ctx, c, by, consent); err != nil {
-		return err
-	}
-	r.Cause = "asked"
-	return nodes.SecondApproverError(control, by, what, by.Name+" has requested it, and another operator must run the "+
-		"same command within 24 hours.")
-}
-
-func (s *Service) commitAs(ctx context.Context, c *usecase.Call, by *entity.User, cmd command.Command) error {
-	guarded, err := s.base.GuardCommand(c.Subject, by, cmd)
-	if err != nil {
-		return err
-	}
-	return s.base.Commit(ctx, c, guarded)
 }
 
 // PreviewRotation describes what a rotation request would do now.

@@ -8,7 +8,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/sys/certfile"
@@ -181,41 +180,21 @@ func (s *Service) checkChange(
 func (s *Service) approveCertificate(
 	ctx context.Context, c *usecase.Call, r *audit.Record, user *entity.User, id string, call nodes.CertificateCall,
 ) error {
-	view, now := s.store.View(), s.now().UnixMilli() // a rejection must not fall between the next two reads
-	p, open := nodes.DualControl(view, now), certificateConsents(view, id, now)
-	consent := command.SetConsent{Request: nodes.CertificateRequestID(id, call.Digest), By: user.ID, At: p.At}
-	if err := s.base.CheckConsents(p, consent.Request); err != nil {
-		return err
-	}
-
-	commit := func() error {
-		cmd, err := s.base.GuardCommand(c.Subject, user, consent)
-		if err != nil {
-			return err
-		}
-		return s.base.Commit(ctx, c, cmd)
-	}
+	open := certificateConsents(s.store.View(), id, s.now().UnixMilli())
 	same := slices.ContainsFunc(open, func(o nodes.CertificateConsent) bool { return o.Digest == call.Digest })
-	switch satisfied := p.SatisfiedFor(consent.Request, nil, user); {
-	case len(open) > 0 && !same:
+	if len(open) > 0 && !same {
 		return fault.New(fault.Conflict, opCertificate, "another certificate awaits approval for this node; reject "+
 			"its request first: "+open[0].Request)
-	case satisfied && !same:
-		return nil
-	case satisfied:
-		consent.Use = true
-		return commit()
 	}
-	call.Action = nodes.StageCertificate
-	if _, err := s.callCertificate(ctx, id, call); err != nil {
+
+	stage := func() error {
+		call.Action = nodes.StageCertificate
+		_, err := s.callCertificate(ctx, id, call)
 		return err
 	}
-	if err := commit(); err != nil {
-		return err
-	}
-	r.Cause = "asked"
-	return nodes.SecondApproverError(p, user, "changing a node's certificate", "the request is stored, and another "+
-		"approver must approve it within 24 hours.")
+	return nodes.RequireSecondOperator(ctx, s.base, c, r, user, nodes.OperatorRequest{
+		ID: nodes.CertificateRequestID(id, call.Digest), What: "changing a node's certificate", Stage: stage,
+	})
 }
 
 func certificateConsents(view usecase.View, id string, now int64) []nodes.CertificateConsent {

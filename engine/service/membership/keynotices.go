@@ -45,11 +45,11 @@ func keyNotices(view usecase.View, now int64) (list []nodes.Notice) {
 				"This notice ends after seven days.",
 		})
 	}
-	if c := view.Custodians(); c != nil && recent(c.InstalledAt()) {
+	if c := view.Custodians(); c != nil && recent(c.ChangedAt) {
 		list = append(list, nodes.Notice{
 			Code: CodeCustodiansChanged,
 			Detail: fmt.Sprintf("The custodians were changed on a node's host at %s. The shares of ceremony %s can "+
-				"recover the master keys.", nodes.FormatMillis(c.InstalledAt()), c.ID),
+				"recover the master keys.", nodes.FormatMillis(c.ChangedAt), c.ID),
 			NextStep: "Verify that your custodians hold this ceremony's shares. If they do not, or earlier shares are " +
 				"exposed, follow runbooks/removed-node.md. This notice ends after seven days.",
 		})

@@ -72,7 +72,7 @@ func RecordFirstApproval(
 		return err
 	}
 	r := c.Begin(action)
-	r.Resource, r.Cause = request, "asked"
+	r.Resource, r.Cause = request, CauseAsked
 	if err := b.CommitRecorded(ctx, c, &r, cmd); err != nil {
 		return err
 	}

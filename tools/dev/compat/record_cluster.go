@@ -84,7 +84,7 @@ func (m *populator) populateCluster(first StoredNode, second, third *daemonProce
 	m.encryptUnderActiveVersions()
 	m.command("cluster", "rotate-master-key", "--wait", "10m")
 	if m.do("owner", http.MethodGet, masterKeysPath, nil)["active"] == float64(1) { // from 2.0 on
-		m.command("cluster", "rotate-master-key", "--wait", "10m") // confirms the off-site copy
+		m.command("cluster", "rotate-master-key", "--yes", "--wait", "10m") // confirms the off-site copy
 	}
 	m.rotateStoredKeys()
 	m.check(third.stop())

@@ -1,0 +1,27 @@
+package confirmation
+
+import (
+	"context"
+	"slices"
+
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
+)
+
+// addConsent lists the request r, which is stored as consents, or adds c to its approvals if it is already listed.
+func (s *Service) addConsent(list []Request, c entity.Consent, now int64, r Request) []Request {
+	if i := slices.IndexFunc(list, func(listed Request) bool { return listed.ID == r.ID }); i >= 0 {
+		list[i].approvedBy = append(list[i].approvedBy, c.By)
+		list[i].ExpiresAt = c.Expiry()
+		return list
+	}
+
+	r.by = c.By
+	r.CreatedAt = c.At
+	r.ExpiresAt = c.Expiry()
+	r.drop = func(ctx context.Context, by *entity.User) error {
+		_, err := s.store.Propose(ctx, command.SetConsent{Request: c.Request, By: by.ID, At: now, Reject: true})
+		return err
+	}
+	return append(list, r)
+}
