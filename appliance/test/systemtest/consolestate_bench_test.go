@@ -63,7 +63,16 @@ func fillOneOfEach(b *testing.B, node *cluster.Node, tenant string) []string {
 	request := statetest.NewRequest(tenant, "approval_0123456789abcdef", statetest.UserID(tenant, 1), 1, entity.ActionDestroyKey,
 		statetest.Destruction(tenant, view.Context("user-pii").ActiveKey))
 	request.Approval.CreatedAt, request.Approval.ExpiresAt = now, now+time.Hour.Milliseconds()
+
+	var revision uint32
+	if schedule := node.View().Cluster().Backups; schedule != nil {
+		revision = schedule.Revision
+	}
+	rotation := command.SetConsent{Request: "rotation_0_guarded", By: view.FirstUserID(), At: now}
+	retention := command.SetConsent{Request: fmt.Sprintf("retention_%d_60_1_0_0_0_0_local", revision), By: view.FirstUserID(), At: now}
+
 	for _, c := range []command.Command{
+		rotation, retention,
 		statetest.NewSecretStore(tenant, "store_1"), statetest.NewSecret(tenant, "shop/database", 1),
 		statetest.NewKMIPStore(tenant, "store_2"), statetest.NewKMIPObject(tenant, objectID, "volume"),
 		statetest.User(tenant, 1, entity.Owner), statetest.NewIssuer(tenant), statetest.NewAuditHold(tenant, "bench"), settings, request,
@@ -75,5 +84,8 @@ func fillOneOfEach(b *testing.B, node *cluster.Node, tenant string) []string {
 			b.Errorf("%T: %v", c, err)
 		}
 	}
-	return []string{"bench", objectID, request.Approval.ID, statetest.Cellar, statetest.Shed, statetest.Cellar + "/shop/database", statetest.Cellar + "/shop/database@1"}
+	return []string{
+		"bench", objectID, request.Approval.ID, rotation.Request, retention.Request,
+		statetest.Cellar, statetest.Shed, statetest.Cellar + "/shop/database", statetest.Cellar + "/shop/database@1",
+	}
 }
