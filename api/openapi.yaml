@@ -2938,8 +2938,9 @@ paths:
       operationId: destroyLegacyImport
       summary: Schedules the destruction of an imported master key with all of its key versions
       description: >-
-        The keys stop working immediately and are destroyed after the tenant's waiting period. Unless it is forced, the
-        request is rejected if one of them decrypted anything within the last 30 days or the last waiting period.
+        The keys stop working immediately. They are erased after the tenant's waiting period and, unless the request is
+        forced, 30 days without a use or an attempt; see destroy_at. An unforced request is rejected if one of them
+        decrypted anything within the last 30 days.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -3301,7 +3302,8 @@ paths:
       operationId: destroySecret
       summary: Schedules the destruction of a secret or some of its versions
       description: >-
-        The versions are unreadable immediately and are erased after the waiting period. The waiting period and approval
+        The versions are unreadable immediately. They are erased after the waiting period and, unless the request is
+        forced or an application's, 30 days without a use or an attempt; see destroy_at. The waiting period and approval
         rule for key destruction apply. Unless it is forced, a user's request is rejected if a version that is not deleted
         was read in the last 30 days.
       tags: [secrets]
@@ -3546,7 +3548,8 @@ paths:
       operationId: destroyKMIPObject
       summary: Destroys a KMIP object in any state
       description: >-
-        The object is unavailable immediately and is erased after the waiting period. The waiting period and approval
+        The object is unavailable immediately. It is erased after the waiting period and, unless the request is forced,
+        30 days without a use or an attempt; see erase_at. The waiting period and approval
         rule for key destruction apply.
       tags: [kmip]
       x-roles: [admin, owner]
@@ -7340,7 +7343,8 @@ paths:
       operationId: destroyVersion
       summary: Schedules the destruction of a key version
       description: >-
-        The version must be deactivated or compromised. It cannot be used during the waiting period, and cancel-destroy
+        The version must be deactivated or compromised. It is blocked immediately, and is erased after the waiting period
+        and, unless the request is forced, 30 days without a use or an attempt; see destroy_at. Until then, cancel-destroy
         cancels the destruction.
       tags: [keys]
       x-roles: [admin, owner]

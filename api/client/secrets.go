@@ -48,8 +48,8 @@ func (c *Client) SplitSecretName(ctx context.Context, name string) (store, path 
 
 // DestroySecret schedules the destruction of a secret or some of its versions.
 //
-// The versions are unreadable immediately and are erased after the waiting period. The waiting period and approval
-// rule for key destruction apply.
+// The versions are unreadable immediately. They are erased after the waiting period and, unless the request is forced
+// or an application's, 30 days without a use or an attempt. The approval rule for key destruction applies.
 //
 // It calls POST /api/v1/secret-stores/{store}/destroy. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DestroySecret(ctx context.Context, store string, req wire.DestroySecretRequest) (Changed[struct{}], error) {

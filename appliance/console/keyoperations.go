@@ -151,7 +151,7 @@ var versionOperations = []*operation{
 	{
 		name: "destroy-version", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy {}", planName: "key.destroy", returnURL: versionURL,
 		command: "cryptoserve key destroy {} --reason TEXT", notice: "The key version is scheduled for " +
-			"destruction. You can cancel until the waiting period ends.",
+			"destruction. You can cancel until it is erased; its page shows the date.",
 		fields: destructionFields,
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			changed, err := v.api.DestroyVersion(v.ctx, id, wire.DestroyRequest{Reason: f.text("reason"), Force: f.forced()})

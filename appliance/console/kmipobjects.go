@@ -186,7 +186,7 @@ var kmipObjectOperations = []*operation{
 	{
 		name: "destroy-kmip-object", permission: rbac.DestroyKMIPObject, label: "Destroy", title: "Destroy KMIP object {}",
 		planName: "kmip-object.destroy", returnURL: kmipObjectURL, command: "cryptoserve kmip object destroy {} --reason TEXT",
-		notice: "The object was destroyed. You can recover it until the waiting period ends.",
+		notice: "The object was destroyed. You can recover it until it is erased; its page shows the date.",
 		fields: destructionFields,
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			changed, err := v.api.DestroyKMIPObject(v.ctx, id, wire.DestroyKMIPObjectRequest{Reason: f.text("reason"), Force: f.forced()})
@@ -197,7 +197,7 @@ var kmipObjectOperations = []*operation{
 		name: "destroy-kmip-objects", permission: rbac.DestroyKMIPObject, label: "Destroy all objects in store",
 		title: "Destroy all objects in {}", planName: "kmip-object.destroy-all", returnURL: kmipStoreURL,
 		command: "cryptoserve kmip object destroy-all {} --reason TEXT",
-		notice:  "The objects were destroyed. You can recover them until the waiting period ends.",
+		notice:  "The objects were destroyed. You can recover each until it is erased; its page shows the date.",
 		fields:  destructionFields,
 		run: func(v *request, store string, f formValues) (outcome, error) {
 			req := wire.DestroyKMIPObjectRequest{Reason: f.text("reason"), Force: f.forced()}

@@ -124,7 +124,7 @@ var secretOperations = []*operation{
 		name: "destroy-secret", permission: rbac.DestroySecret, label: "Destroy", title: "Destroy {}",
 		planName: "secret.destroy", targetName: secretTargetName, returnURL: secretTargetURL,
 		command: "cryptoserve secret destroy STORE/PATH --versions NUMBERS --reason TEXT",
-		notice:  "The destruction is scheduled. You can cancel until the waiting period ends.",
+		notice:  "The destruction is scheduled. You can cancel until the erasure; the secret's page shows the date.",
 		fields:  destructionFields,
 		run: func(v *request, target string, f formValues) (outcome, error) {
 			t, err := resolveSecretTarget(v, target)

@@ -180,6 +180,10 @@ func (n *fakeNode) compute(w http.ResponseWriter, r *http.Request, body []byte) 
 	case "/api/v1/key-imports/import_1":
 		importKey(w, body)
 	case "/api/v1/legacy-imports":
+		if r.Method == http.MethodGet {
+			writeResponse(w, 200, "application/json", json.RawMessage(cannedLegacyImports))
+			return
+		}
 		importLegacy(w, body)
 	case "/api/v1/plan":
 		planOperation(w, body)

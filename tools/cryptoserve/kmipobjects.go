@@ -154,12 +154,13 @@ func bindKMIPDestruction(cmd *cobra.Command) func() wire.DestroyKMIPObjectReques
 func (a *app) kmipObjectDestroyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "destroy ID --reason TEXT", Short: "Destroy a KMIP object",
-		Long: `Destroy an object in any state. It is unavailable immediately and is erased after a
-waiting period. Until then, you can restore it with 'cryptoserve kmip object recover'.
+		Long: `Destroy an object in any state, and print the date of its erasure. It is unavailable
+immediately. Until it is erased, you can restore it with 'cryptoserve kmip object recover'.
 
 The request fails if the object was used in the last 30 days and no client has revoked it.
-Erasure waits until nothing has tried to use it for 30 days. --force overrides both. Repeat
-the command with --force to give a delayed erasure its original date back.
+After the waiting period, erasure waits until nothing has tried to use it for 30 days.
+--force overrides both checks. Repeat the command with --force to give a delayed erasure
+its original date back.
 
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve kmip object destroy " + exampleKMIPObject + " --reason retired",
@@ -179,9 +180,9 @@ func (a *app) kmipObjectDestroyAllCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "destroy-all STORE --reason TEXT", Short: "Destroy all objects in a KMIP store",
 		Long: `Destroy all objects in a store, for example after its client was retired. They are
-unavailable immediately and are erased after a waiting period. Until then, you can restore
-each with 'cryptoserve kmip object recover'. Under dual control, one approval covers at
-most 10,000 objects.
+unavailable immediately. Each is erased after a waiting period and 30 days without a use or
+an attempt. Until then, you can restore it with 'cryptoserve kmip object recover'. Under
+dual control, one approval covers at most 10,000 objects.
 
 The request fails if an object was used in the last 30 days and no client has revoked it.
 --force overrides that, and also forces the erasure of objects that are already destroyed.

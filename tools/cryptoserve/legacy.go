@@ -460,14 +460,14 @@ func (a *app) legacyDestroyCommand() *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use: "destroy MASTER-NUMBER --reason TEXT", Short: "Schedule the destruction of an imported master key",
-		Long: `Destroy an imported master key and all of its keys after the tenant's waiting period. The
-keys stop working immediately. Until the period ends, you can restore them with
+		Long: `Destroy an imported master key and all of its keys, and print the date of their erasure.
+The keys stop working immediately. Until they are erased, you can restore them with
 'cryptoserve legacy cancel-destroy'. After that, data encrypted under them is
 unrecoverable.
 
-The keys must have been unused for 30 days, or for the length of the waiting period if that
-is longer. Erasure waits until nothing has tried to use them for 30 days. --force overrides
-both. The tenant's settings may also require approval.`,
+The keys must have been unused for 30 days. After the tenant's waiting period, erasure
+waits until nothing has tried to use them for 30 days. --force overrides both checks.
+The tenant's settings may also require approval.`,
 		Example: "  cryptoserve legacy destroy 1 --reason 'all data rewrapped'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			number, err := legacyNumber(cmd, args[0])
@@ -477,7 +477,7 @@ both. The tenant's settings may also require approval.`,
 
 			request := wire.DestroyLegacyRequest{Reason: reason, Force: force}
 			return callWithApproval(cmd.Context(), a, withArgs((*client.Client).DestroyLegacyImportWith, number, request),
-				printDone("scheduled for destruction; 'cryptoserve legacy list' shows the date"))
+				func(struct{}) table { return a.legacyErasureView(cmd.Context(), number) })
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason (required)")

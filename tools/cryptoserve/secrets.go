@@ -321,7 +321,7 @@ func (a *app) secretCancelDestroyCommand() *cobra.Command {
 	return a.changeSecretVersions(new(secretSelection), (*client.Client).CancelSecretDestruction, "canceled",
 		"default: all", &cobra.Command{
 			Use: "cancel-destroy STORE/PATH", Short: "Cancel the scheduled destruction of a secret",
-			Long:    `Cancel the destruction of versions whose waiting period has not ended.`,
+			Long:    `Cancel the destruction of versions that have not been erased.`,
 			Example: "  cryptoserve secret cancel-destroy secret/shop/db",
 		})
 }
@@ -332,13 +332,13 @@ func (a *app) secretDestroyCommand() *cobra.Command {
 	var days int
 	cmd := s.bind(&cobra.Command{
 		Use: "destroy STORE/PATH --reason TEXT", Short: "Schedule a secret or some versions for destruction",
-		Long: `Erase the versions in --versions, or with --all the whole secret, after a waiting period.
-They are unreadable immediately. Until the waiting period ends, you can restore them with
-'cryptoserve secret cancel-destroy'.
+		Long: `Destroy the versions in --versions, or with --all the whole secret, and print the dates of
+their erasure. They are unreadable immediately. Until they are erased, you can restore them
+with 'cryptoserve secret cancel-destroy'.
 
-Delete a version first if it was read in the last 30 days. Erasure waits until nothing has
-tried to read it for 30 days. --force overrides both. Repeat the command with --force to
-give a delayed erasure its original date back.
+Delete a version first if it was read in the last 30 days. After the waiting period, erasure
+waits until nothing has tried to read it for 30 days. --force overrides both checks. Repeat
+the command with --force to give a delayed erasure its original date back.
 
 The command asks for confirmation on a terminal and requires --yes otherwise.`,
 		Example: "  cryptoserve secret destroy secret/shop/db --versions 1 --reason 'password leaked'",
@@ -349,7 +349,7 @@ The command asks for confirmation on a terminal and requires --yes otherwise.`,
 			return callWithApproval(cmd.Context(), a, onSecret(&s, func(c *client.Client, ctx context.Context) (client.Changed[struct{}], error) {
 				req.Path = s.path
 				return c.DestroySecret(ctx, s.store, req)
-			}), printDone("scheduled for destruction; 'cryptoserve secret show' shows the date"))
+			}), func(struct{}) table { return a.secretErasureView(cmd.Context(), &s) })
 		},
 	})
 	cmd.Flags().Var(&s.versions, "versions", "comma-separated version `numbers`")

@@ -286,15 +286,16 @@ func (a *app) keyDestroyCommand() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use: "destroy VERSION --reason TEXT", Short: "Schedule a key version for destruction",
-		Long: `Destroy a key version after a waiting period. Data still encrypted under it is then
-unrecoverable. The version stops working immediately, so any application that still needs
-it starts to fail. Until the waiting period ends, you can restore the version with
+		Long: `Destroy a key version, and print the date of its erasure. Data still encrypted under it
+is then unrecoverable. The version stops working immediately, so any application that still
+needs it starts to fail. Until it is erased, you can restore the version with
 'cryptoserve key cancel-destroy'.
 
 The request fails while the version has valid message keys or serves lookups, or if it was
 used in the last 30 days and is not yet out of service, such as below the minimum version.
-Erasure waits until nothing has tried to use the version for 30 days. --force overrides
-both. Repeat the command with --force to give a delayed erasure its original date back.
+After the waiting period, erasure waits until nothing has tried to use the version for 30
+days. --force overrides both checks. Repeat the command with --force to give a delayed
+erasure its original date back.
 
 A version protects all data that was written while it was active, including the copies in
 database backups. Destroy it to erase one person's data only if that person has a context
