@@ -370,6 +370,7 @@ func (n *node) facts(ctx context.Context) peers.Facts {
 		f.TargetCheck = n.engine.Backups.TargetCheck()
 	}
 	f.Clock, f.Process = new(n.clock.Read()), n.process()
+	f.ClockJumps = n.clock.Jumps() // after the reading, so that it has every jump that led there
 	f.Settings = localSettings{n}.Report()
 	f.Generations = slices.Sorted(maps.Keys(n.hsm.Generations()))
 	return f

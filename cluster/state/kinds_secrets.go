@@ -47,7 +47,8 @@ func secretKind() recordKind[entity.Secret] {
 		id:       func(r *entity.Secret) []string { return []string{r.Tenant, r.Store, r.Path} },
 		indexes: secondaryIndexes[entity.Secret]{
 			indexDestruction: {optional: true, of: tombstoneKey},
-			indexName:        {optional: true, custom: objectNameIndexer{}},
+			indexName:        {optional: true, custom: objectNameIndexer{liveNames}},
+			indexFormerName:  {optional: true, custom: objectNameIndexer{formerNames}},
 			indexLocks:       {optional: true, of: lockKey},
 			indexRemoved:     {optional: true, of: removedKey},
 			indexMoved:       {optional: true, of: movedSecretKey},

@@ -116,3 +116,25 @@ func TestForcingRestoresTheOriginalDate(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreKeepsTheForcedMark(t *testing.T) {
+	for name, d := range destructibles() {
+		t.Run(name, func(t *testing.T) {
+			db := atVersion(stampedWorld(t), 9)
+			mustApply(t, db, statetest.NewTenant(forcingTenant))
+			beforeSetup := db.Snapshot()
+			mustApply(t, db, d.setup...)
+			older := takeBackup(t, db)
+			mustApply(t, db, d.destroy(1000, true))
+
+			for from, restored := range map[string]*View{
+				"an older backup":  mustRestore(older, NewView(db, 60), 200),
+				"a backup with it": mustRestore(takeBackup(t, db), NewView(beforeSetup, 60), 200),
+			} {
+				if kind, _ := d.read(restored.Tenant(forcingTenant)); kind != keys.ForcedDestruction {
+					t.Errorf("after restoring %s: got kind %d, want a forced destruction", from, kind)
+				}
+			}
+		})
+	}
+}

@@ -341,7 +341,7 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 		return rejection(fault.Malformed, "the deletion has no valid time")
 	}
 
-	if !c.Force {
+	if !since9(txn) { // the engine's loss guard has taken over
 		if out := checkLegacyUnused(txn, m, c, schedule); out.Refused != 0 {
 			return out
 		}
@@ -357,6 +357,16 @@ func destroyLegacy(txn *memdb.Txn, c command.DestroyLegacy) command.Outcome {
 	dropLegacy(txn, c.Tenant, c.Master)
 	eraseLegacyMaster(txn, m, c.Tenant)
 	return accepted
+}
+
+// LegacyCountsAsUsed reports whether the rule before protocol version 9 rejects a destruction, even a forced one, because
+// the keys may have been used within its waiting period.
+func (t *TenantView) LegacyCountsAsUsed(c command.DestroyLegacy) bool {
+	m := t.LegacyMaster(c.Master)
+	if m == nil || m.Scheduled() || since9(t.view.txn) {
+		return false
+	}
+	return checkLegacyUnused(t.view.txn, m, c, c.Wait != 0).Refused != 0
 }
 
 // checkLegacyUnused rejects the destruction of an imported master key that was used within the waiting period.

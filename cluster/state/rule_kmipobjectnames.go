@@ -11,14 +11,16 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// objectNameIndexer indexes each KMIP object that is not destroyed by tenant, store and each of its names.
-type objectNameIndexer struct{}
+// objectNameIndexer indexes KMIP objects by tenant, store and each of the names that a function returns.
+type objectNameIndexer struct {
+	names func(*entity.Secret) []entity.ObjectName
+}
 
 // FromObject returns the index keys of a secret.
-func (objectNameIndexer) FromObject(record any) (bool, [][]byte, error) {
+func (x objectNameIndexer) FromObject(record any) (bool, [][]byte, error) {
 	s, _ := record.(*entity.Secret)
 	var keys [][]byte
-	for _, name := range liveNames(s) {
+	for _, name := range x.names(s) {
 		keys = append(keys, []byte(s.Tenant+"\x00"+s.Store+"\x00"+name.Value+"\x00"))
 	}
 	return len(keys) > 0, keys, nil
@@ -37,13 +39,25 @@ func liveNames(s *entity.Secret) []entity.ObjectName {
 	return s.KMIP.Names
 }
 
+// formerNames returns the names of a KMIP object that is destroyed, but not erased.
+func formerNames(s *entity.Secret) []entity.ObjectName {
+	if s == nil || s.KMIP == nil || !s.KMIP.Destroyed() || s.KMIP.Erased {
+		return nil
+	}
+	return s.KMIP.Names
+}
+
 func kmipObjectsNamed(txn *memdb.Txn, tenant, store, name string) iter.Seq[*entity.Secret] {
+	return scanObjectNames(txn, indexName, tenant, store, name)
+}
+
+func scanObjectNames(txn *memdb.Txn, index, tenant, store, name string) iter.Seq[*entity.Secret] {
 	return func(yield func(*entity.Secret) bool) {
 		if strings.Contains(name, "\x00") { // it would match the primary key that follows the name in the index
 			return
 		}
 
-		it, err := txn.Get(tableSecrets, indexName, tenant, store, name)
+		it, err := txn.Get(tableSecrets, index, tenant, store, name)
 		if err != nil {
 			panic("cluster: list KMIP objects by name: " + err.Error()) // the schema is fixed
 		}

@@ -41,23 +41,10 @@ func sealedRef(v *entity.SecretVersion) entity.SecretRef {
 	return entity.SecretRef{Tenant: v.Tenant, Store: v.Store, Path: cmp.Or(v.SealedPath, v.Path)}
 }
 
-// withSuffix appends to a secret's path, which it shortens if the result would be too long.
-func withSuffix(r entity.SecretRef, suffix string) entity.SecretRef {
-	room := entity.MaxSecretName - len(r.Store) - 1 - len(suffix)
-	r.Path = strings.ToValidUTF8(r.Path[:min(len(r.Path), room)], "") + suffix
-	return r
-}
-
 // asideRef returns where a removed secret moves if its path is taken at the given time.
 func asideRef(s *entity.Secret, at int64) entity.SecretRef {
 	unique := hashedID("%q %s %d", s.Path, birthKey(s.Stamps), at)[1:9]
-	return withSuffix(firstRef(s), ".deleted-"+time.UnixMilli(s.UpdatedAt).UTC().Format("20060102T150405")+"-"+unique)
-}
-
-// asidePrefix returns what the results of asideRef for one first path have in common.
-func asidePrefix(r entity.SecretRef) string {
-	const variable = "20060102T150405-01234567"
-	return strings.TrimSuffix(withSuffix(r, ".deleted-"+variable).Path, variable)
+	return firstRef(s).Aside(s.UpdatedAt, unique)
 }
 
 const besideTime = "20060102T150405.000"
@@ -75,7 +62,7 @@ func besidePrefix(r entity.SecretRef) string {
 	if len(r.Name())+len(suffix) > entity.MaxSecretName {
 		suffix = "-" + hashedID("%q", r.Path)[1:9] + suffix
 	}
-	return strings.TrimSuffix(withSuffix(r, suffix).Path, besideTime)
+	return strings.TrimSuffix(r.WithSuffix(suffix).Path, besideTime)
 }
 
 // exchangePaths sets the secret of the first write aside and gives its path to that of the second, or reports that it cannot.

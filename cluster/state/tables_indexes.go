@@ -26,6 +26,8 @@ const (
 	indexIssuer = "issuer"
 	// indexDestruction finds the key and secret versions that are scheduled for destruction, and erased KMIP objects.
 	indexDestruction = "destruction"
+	// indexFormerName finds the KMIP objects that await erasure by name.
+	indexFormerName = "former-name"
 	// indexLocks orders KMIP objects by the expiry of their next lock.
 	indexLocks = "locks"
 	// indexTime orders users by creation and device logins by expiry.

@@ -21,6 +21,11 @@ func (t *TenantView) KMIPObjectsNamed(store, name string) iter.Seq[*entity.Secre
 	return kmipObjectsNamed(t.view.txn, t.id, store, name)
 }
 
+// DestroyedKMIPObjectsNamed is like KMIPObjectsNamed for the objects that await erasure.
+func (t *TenantView) DestroyedKMIPObjectsNamed(store, name string) iter.Seq[*entity.Secret] {
+	return scanObjectNames(t.view.txn, indexFormerName, t.id, store, name)
+}
+
 // KMIPObjectCount returns the number of a store's objects that have not been erased.
 func (t *TenantView) KMIPObjectCount(store string) int {
 	if t.SecretStore(store) == nil { // an empty name would select the total of the tenant

@@ -86,7 +86,7 @@ type pathArrival struct {
 func (t *TenantView) arrivalsAt(r entity.SecretRef) []pathArrival {
 	var own, lost []pathArrival
 	var vacated int64
-	for s := range t.SecretsIn(r.Store, entity.Span{Prefix: asidePrefix(r)}) {
+	for s := range t.SecretsIn(r.Store, entity.Span{Prefix: r.AsidePrefix()}) {
 		switch {
 		case s.FirstPath != r.Path:
 			continue

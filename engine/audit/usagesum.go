@@ -112,7 +112,7 @@ func (s *usageSum) matches(u *use) bool {
 		return false
 	}
 	if string(u.columns[colContext]) == Unknown && string(u.columns[colResource]) == Unknown {
-		if u.proven() || s.object != nil {
+		if u.authorized() || s.object != nil {
 			s.noteUnattributed(u)
 		}
 		return false

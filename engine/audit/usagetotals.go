@@ -8,8 +8,8 @@ import (
 // Limits on the rows of one tenant in one segment. Further uses still count for their caller, with an Unknown object.
 const (
 	maxObjectRows = 200_000
-	// maxUnprovenRows applies to rejected requests without a key version, whose names the caller may have made up.
-	maxUnprovenRows = 1000
+	// maxUnauthorizedRows applies to rejected requests without a key version, whose names the caller may have made up.
+	maxUnauthorizedRows = 1000
 )
 
 // UsageCounts holds the counts for a UsageKey.
@@ -82,8 +82,8 @@ type usageTotals struct {
 }
 
 type tenantTotals struct {
-	rows     rowSums
-	unproven int
+	rows         rowSums
+	unauthorized int
 }
 
 func (t *usageTotals) add(u *use) {
@@ -117,12 +117,12 @@ func (t *usageTotals) add(u *use) {
 
 // admitRow reports whether a use may have a new row of its own.
 func (t *tenantTotals) admitRow(u *use) bool {
-	if u.proven() {
+	if u.authorized() {
 		return len(t.rows) < maxObjectRows
 	}
 
-	t.unproven++
-	return t.unproven <= maxUnprovenRows
+	t.unauthorized++
+	return t.unauthorized <= maxUnauthorizedRows
 }
 
 // forEach passes the rows of a tenant, or of all tenants for "", to a function.

@@ -21,7 +21,7 @@ func rejectedUse(tenant, context string) *use {
 
 func TestMadeUpNamesCrowdOutNothing(t *testing.T) {
 	var totals usageTotals
-	for i := range 3 * maxUnprovenRows {
+	for i := range 3 * maxUnauthorizedRows {
 		totals.add(rejectedUse("noisy", fmt.Sprint("made-up-", i)))
 	}
 	blocked := rejectedUse("noisy", "cards")
@@ -29,7 +29,7 @@ func TestMadeUpNamesCrowdOutNothing(t *testing.T) {
 	totals.add(blocked)
 	totals.add(rejectedUse("quiet", "cards"))
 
-	if rows := len(totals.tenants["noisy"].rows); rows != maxUnprovenRows+2 {
+	if rows := len(totals.tenants["noisy"].rows); rows != maxUnauthorizedRows+2 {
 		t.Errorf("got %d rows, want the limit, one for the rest and one for the key version", rows)
 	}
 
@@ -39,7 +39,7 @@ func TestMadeUpNamesCrowdOutNothing(t *testing.T) {
 		object       *Identity
 		rejections   uint64
 		unattributed bool
-	}{{"noisy", nil, 3*maxUnprovenRows + 1, false}, {"noisy", cards, 1, true}, {"quiet", cards, 1, false}} {
+	}{{"noisy", nil, 3*maxUnauthorizedRows + 1, false}, {"noisy", cards, 1, true}, {"quiet", cards, 1, false}} {
 		var got Usage
 		sum := newUsageSum(&UsageQuery{Tenant: c.tenant, Limit: 5, Uses: &UseQuery{Object: c.object}})
 		totals.forEach("", sum.add)

@@ -3,6 +3,7 @@ package audit
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
@@ -14,6 +15,9 @@ const (
 	// CausePreviousVersions marks the record of a rewrap batch whose items name the key versions that decrypted them. The
 	// record's own key ID is the version that encrypted them. Up to 1.5.0, the items named that one too.
 	CausePreviousVersions = "previous-versions"
+	// CauseAwaitsErasure marks an authorized search or metadata request that concerns material whose destruction is
+	// scheduled. Its caller will not go on to request the material, so the record counts as a rejected use.
+	CauseAwaitsErasure = "awaits-erasure"
 	// NoMessageKey is the resource of a successful request for a message key that returned none.
 	NoMessageKey = "no message key available"
 	// Unknown is the placeholder in the totals for an unidentified context, resource or key version.
@@ -50,8 +54,8 @@ type use struct {
 	counts  UsageCounts
 }
 
-// proven reports whether the caller was authorized to use an existing object.
-func (u *use) proven() bool { return u.counts.Successes > 0 || len(u.columns[colKeyID]) > 0 }
+// authorized reports whether the caller was authorized to use an existing object.
+func (u *use) authorized() bool { return u.counts.Successes > 0 || len(u.columns[colKeyID]) > 0 }
 
 // useReader passes the uses in records to a function.
 type useReader struct {
@@ -65,7 +69,16 @@ func isUse(l *line) bool {
 	if len(l.subject) == 0 || string(l.result) == Started.String() { // the record of the outcome follows
 		return false
 	}
-	return bytes.HasPrefix(l.action, []byte(dataActionPrefix)) || slices.Contains(otherUses, rbac.Action(l.action))
+	return bytes.HasPrefix(l.action, []byte(dataActionPrefix)) || slices.Contains(otherUses, rbac.Action(l.action)) ||
+		string(l.cause) == CauseAwaitsErasure
+}
+
+// SecretKeyID returns the key ID that stands for a secret's version in a record. It is empty for number 0.
+func SecretKeyID(number uint32) string {
+	if number == 0 {
+		return ""
+	}
+	return "v" + strconv.FormatUint(uint64(number), 10)
 }
 
 func (r *useReader) read(l *line) {
@@ -77,7 +90,7 @@ func (r *useReader) read(l *line) {
 	_ = at.UnmarshalText(l.time) // searches also treat an invalid date as the zero time
 	r.at = max(at.UnixMilli(), 0)
 
-	succeeded := string(l.result) == Success.String()
+	succeeded := string(l.result) == Success.String() && string(l.cause) != CauseAwaitsErasure
 	resource, previousVersion := splitResource(l, succeeded)
 	r.current = use{tenant: l.tenant, counts: UsageCounts{Refused: 1}, columns: [useColumns][]byte{
 		colContext: l.context, colResource: resource, colSubject: l.subject, colAction: l.action,

@@ -130,6 +130,8 @@ type state struct {
 	ScanUntil int64 `json:"scan_until,omitempty"`
 	// Expired holds the sorted digests of the stored lifetimes that ended before a setback. It is never modified in place.
 	Expired []uint64 `json:"expired,omitempty"`
+	// Jumps is never modified in place either.
+	Jumps Jumps `json:"jumps,omitempty"`
 
 	steps int // the number of setbacks that this process has noticed
 }
@@ -228,6 +230,7 @@ func (g *Guard) advance() Reading {
 func (g *Guard) Confirm(r Reading) error {
 	g.mu.Lock()
 	g.state.Reference, g.state.Credit = r.Wall.Round(0), maxCredit
+	g.state.Jumps = g.state.Jumps.with(r.jump(), Exact(r.Wall))
 	g.state.lowerHighWater()
 	g.seen = g.config.Monotonic()
 	g.mu.Unlock()

@@ -49,3 +49,34 @@ func (b *Base) awaitsDestruction(r *audit.Record, keyID string) bool {
 	imported := tenant.LegacyKey(keyID)
 	return imported != nil && tenant.LegacyMaster(imported.Master).Scheduled()
 }
+
+// MaxMisses limits the audit records of one search.
+const MaxMisses = 32
+
+// Miss is material that awaits erasure, and that an authorized application has looked for.
+type Miss struct{ Resource, KeyID string }
+
+// Mark makes a request's audit record count as an attempt to use the material.
+func (m Miss) Mark(r *audit.Record) {
+	r.Resource = m.Resource
+	r.KeyID = m.KeyID
+	r.Cause = audit.CauseAwaitsErasure
+}
+
+// NoteMisses marks the unfinished record of a successful search with the first miss, and writes a copy for each other one.
+func (b *Base) NoteMisses(c *Call, r *audit.Record, misses []Miss) error {
+	if len(misses) == 0 {
+		return nil
+	}
+	misses[0].Mark(r)
+
+	for _, m := range misses[1:] {
+		other := *r
+		other.Result = audit.Success
+		m.Mark(&other)
+		if err := b.Record(c, &other); err != nil {
+			return err
+		}
+	}
+	return nil
+}

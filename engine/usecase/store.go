@@ -166,6 +166,8 @@ type TenantView interface {
 	LegacyCounts() []*keys.LegacyCount
 	LegacyMaster(number uint32) *keys.LegacyMaster
 	LegacyMasters() []*keys.LegacyMaster
+	// LegacyCountsAsUsed reports whether a cluster before protocol version 9 rejects the command because of a recent use.
+	LegacyCountsAsUsed(c command.DestroyLegacy) bool
 	User(id string) *entity.User
 	UserNamed(name string) *entity.User
 	UserIdentified(issuer, subject string) *entity.User
@@ -269,6 +271,8 @@ type TenantSecrets interface {
 	KMIPObject(id string) *entity.Secret
 	// KMIPObjectsNamed iterates over the objects of a store that have a name and are not destroyed.
 	KMIPObjectsNamed(store, name string) iter.Seq[*entity.Secret]
+	// DestroyedKMIPObjectsNamed is like KMIPObjectsNamed for the objects that await erasure.
+	DestroyedKMIPObjectsNamed(store, name string) iter.Seq[*entity.Secret]
 	// KMIPNameHolder returns the object that keeps a KMIP object from having an exclusive name, or nil.
 	KMIPNameHolder(id, name string) *entity.Secret
 	// KMIPObjectCount returns the number of a store's objects that have not been erased.

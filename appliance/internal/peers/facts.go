@@ -24,9 +24,10 @@ type Facts struct {
 	State     *nodes.HSMState         `json:"state,omitempty"`
 	Process   *nodes.Process          `json:"process,omitempty"`
 	Settings  *clustersettings.Report `json:"settings,omitempty"`
-	// Activity, Clock, Generations and Backlog are described in nodes.NodeInfo.
+	// Activity, Clock, ClockJumps, Generations and Backlog are described in nodes.NodeInfo.
 	Activity    []nodes.MinuteActivity `json:"activity,omitempty"`
 	Clock       *clock.Reading         `json:"clock,omitempty"`
+	ClockJumps  clock.Jumps            `json:"clock_jumps,omitempty"`
 	Generations []uint32               `json:"generations,omitempty"`
 	Backlog     []nodes.Backlog        `json:"backlog,omitempty"`
 	// TargetCheck tells a restarted node whether the backup targets have been read since the cold start.
@@ -36,7 +37,7 @@ type Facts struct {
 func (f Facts) toFleet(id string) nodes.NodeInfo {
 	facts := nodes.NodeInfo{
 		ID: id, HSMID: f.Token, Check: f.Check, MasterKeyProblem: f.MasterKeyProblem, Installed: f.Installed,
-		HSM: f.State, Process: f.Process, Activity: f.Activity, Settings: f.Settings,
+		HSM: f.State, Process: f.Process, Activity: f.Activity, Settings: f.Settings, ClockJumps: f.ClockJumps,
 	}
 	facts.Clock, facts.Generations, facts.Backlog = f.Clock, f.Generations, f.Backlog
 	facts.TargetCheck = f.TargetCheck

@@ -3,7 +3,6 @@ package impact
 import (
 	"strconv"
 	"strings"
-	"time"
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -17,9 +16,17 @@ func repeatEffects(name string, destroyAt int64, d keys.Destruction) []Effect {
 		return nil
 	}
 
-	due := time.UnixMilli(d.Forced(destroyAt).Due).UTC().Format(time.RFC3339)
+	due := formatErasure(d.Forced(destroyAt).Due)
 	return []Effect{effect("%s is already scheduled for destruction. Forcing the request erases it from %s, the end of its "+
 		"original waiting period, whatever has delayed that.", name, due)}
+}
+
+// repeatOr is like repeatEffects, and returns the effect of a first request if no destruction is scheduled.
+func repeatOr(first Effect, name string, destroyAt int64, d keys.Destruction) Effect {
+	if repeat := repeatEffects(name, destroyAt, d); repeat != nil {
+		return repeat[0]
+	}
+	return first
 }
 
 // onMinimum returns a function that computes the plan of a minimum version, whose target is NAME or NAME/VERSION. The

@@ -30,6 +30,10 @@ type Facts struct {
 	Callers func(Use) (list []Caller, gaps []string)
 	// Risks runs the loss guard's checks on a command. If Risks is nil, plans do not show its verdict.
 	Risks func(command.Command) loss.Risks
+	// Erasure returns when the last of some records is erased, given their scheduled destructions, and the reasons for any
+	// delay. DestroyWait is the default waiting period in milliseconds. If Erasure is nil, plans show no dates.
+	Erasure     func(records []any) (at int64, delays loss.Risks)
+	DestroyWait int64
 	// Nodes returns the status of the cluster's nodes, or nothing if it is unknown. Node is the ID of the node that
 	// serves the request.
 	Nodes func() []entity.NodeStatus
@@ -82,6 +86,7 @@ type Tenant interface {
 	VersionsInContext(name string) iter.Seq[*keys.Version]
 	LegacyMaster(number uint32) *keys.LegacyMaster
 	LegacyCounts() []*keys.LegacyCount
+	LegacyCountsAsUsed(c command.DestroyLegacy) bool
 	Application(id string) *entity.Application
 	ContextGrantees(name string) []*entity.Application
 	StoreGrantees(name string) []*entity.Application

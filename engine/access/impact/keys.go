@@ -259,14 +259,14 @@ var lostCopiesEffect = volatileEffect("", "Copies of that data in database backu
 // blockedUntilDestroyed describes the waiting period before a key version is destroyed.
 func (f *Facts) blockedUntilDestroyed() Effect {
 	return effect("The version is blocked immediately, so that any application that still needs it fails visibly. "+
-		"The version is destroyed after %s; you can cancel until then.",
+		"You can cancel until it is erased, which takes at least %s.",
 		f.waitingPeriod())
 }
 
 func destroyVersionEffects(f *Facts, v *keys.Version) []Effect {
-	list := repeatEffects("The version", v.DestroyAt, v.Destruction)
-	if list == nil {
-		list = []Effect{f.blockedUntilDestroyed()}
+	list := []Effect{repeatOr(f.blockedUntilDestroyed(), "The version", v.DestroyAt, v.Destruction)}
+	if v.State != keys.Destroyed {
+		list = append(list, f.erasureEffects(v)...)
 	}
 
 	if !v.Adopted() { // an adopted key pair can be adopted again
@@ -288,21 +288,37 @@ func planDestroyLegacy(f *Facts, target string) (*Plan, error) {
 			use = use.Add(f.usage(f.Tenant, keys.LegacyUse(k.Master, k.Context)))
 		}
 	}
+
+	m := f.Tenant.LegacyMaster(uint32(n))
+	blocked := effect("The keys imported with this master key stop decrypting immediately. You can cancel until they are "+
+		"erased, which takes at least %s.", f.waitingPeriod())
 	p := newPlan("master key "+target,
-		effect("The keys imported with this master key stop decrypting immediately. They are destroyed after %s; "+
-			"you can cancel until then.",
-			f.waitingPeriod()),
+		repeatOr(blocked, "The master key", m.DestroyAt, m.Destruction),
 		effect("After destruction, data that has not been rewrapped is unrecoverable in %s. That includes the copies "+
 			"in database backups.", countAndList(contexts, "context", "contexts")),
 		volatileEffect("used "+f.recency(use.LastProcess), "The imported keys have decrypted %s since the import.%s", plural(use.Processed, "message", "messages"), f.lastDecryptText(use.LastProcess)),
 	)
 
-	m := f.Tenant.LegacyMaster(uint32(n))
-	if m.Scheduled() {
-		p.Effects = append(repeatEffects("The master key", m.DestroyAt, m.Destruction), p.Effects[1:]...)
+	cmd := command.DestroyLegacy{Tenant: m.Tenant, Master: m.Number, At: f.Now.UnixMilli(), Wait: f.wait()}
+	if f.blocksEvenForcing(m, cmd, use) {
+		p.Effects = append(p.Effects, volatileEffect("", "The request fails, because the keys may have been used within "+
+			"the last %s. It can be forced only after the upgrade is finalized.", f.waitingPeriod()))
+		return p, nil
 	}
-	p.Effects = append(p.Effects, f.riskEffects(command.DestroyLegacy{Tenant: m.Tenant, Master: m.Number})...)
+
+	p.Effects = slices.Concat(p.Effects, f.erasureEffects(m), f.riskEffects(cmd))
 	return p, nil
+}
+
+// blocksEvenForcing reports whether a cluster before protocol version 9 rejects the destruction of an imported master key.
+// The request first commits this node's usage counts, which "use" includes.
+func (f *Facts) blocksEvenForcing(m *keys.LegacyMaster, cmd command.DestroyLegacy, use keys.Usage) bool {
+	if m.Scheduled() || f.Cluster.Cluster().Since9() {
+		return false
+	}
+
+	usedWithinWait := use.LastProcess > cmd.At-cmd.Wait && use.LastProcess <= cmd.At
+	return usedWithinWait || f.Tenant.LegacyCountsAsUsed(cmd)
 }
 
 // deleteTransitKeyEffects describes the destruction of all versions of the transit key that has the context's name.

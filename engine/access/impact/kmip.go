@@ -16,8 +16,8 @@ var kmipOperations = []Operation{
 }
 
 func (f *Facts) kmipErasureEffect(what string) Effect {
-	return effect("Every node immediately stops returning %s. You can recover an object until it is erased after %s. "+
-		"Data that was encrypted with an erased key is unrecoverable.", what,
+	return effect("Every node immediately stops returning %s. You can recover an object until it is erased, which takes "+
+		"at least %s. Data that was encrypted with an erased key is unrecoverable.", what,
 		f.waitingPeriod())
 }
 
@@ -39,6 +39,7 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 		return nil, notFound("KMIP store")
 	}
 	live, active, spared, scheduled := 0, 0, 0, 0
+	var materials []any // of the first request
 	createdThrough := command.ImpactOf(f.request).CreatedThrough
 	for record := range f.Tenant.SecretsIn(store, entity.Span{}) {
 		switch {
@@ -49,6 +50,9 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 			spared++
 		default:
 			live++
+			if live <= command.MaxDestroyedObjects {
+				materials = append(materials, f.Tenant.SecretVersion(store, record.Path, 1))
+			}
 			if record.KMIP.StateAt(f.Now.UnixMilli()) == entity.ObjectActive {
 				active++
 			}
@@ -68,7 +72,7 @@ func planDestroyKMIPObjects(f *Facts, store string) (*Plan, error) {
 	}
 
 	all := command.DestroyKMIPObjects{Tenant: f.Tenant.Record().ID, Store: store, CreatedThrough: math.MaxInt64}
-	p.Effects = append(p.Effects, f.riskEffects(all)...)
+	p.Effects = slices.Concat(p.Effects, f.erasureEffects(materials...), f.riskEffects(all))
 	return p, nil
 }
 
@@ -82,7 +86,15 @@ func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
 		names = append(names, strconv.Quote(name.Value)) // a client chose it
 	}
 	state := record.KMIP.StateAt(f.Now.UnixMilli())
-	p := newPlan(id, f.kmipErasureEffect("the object"),
+
+	first := f.kmipErasureEffect("the object")
+	var dates []Effect
+	if v := f.Tenant.SecretVersion(record.Store, record.Path, 1); v != nil {
+		first = repeatOr(first, "The object", v.DestroyAt, v.Destruction)
+		dates = f.erasureEffects(v)
+	}
+
+	p := newPlan(id, first,
 		effect("The object has the type %s, the state %s and %s.", record.KMIP.Type, state, countAndList(names, "name", "names")),
 		f.kmipReadersEffect(record.Store))
 	p.Effects = append(p.Effects, f.kmipCallerEffects(Use{Object: "kmip:" + id}, "this object")...)
@@ -90,10 +102,7 @@ func planDestroyKMIPObject(f *Facts, id string) (*Plan, error) {
 		p.Effects = append(p.Effects, effect("No client has revoked the object, so it may still be in use. "+kmipCacheWarning))
 	}
 
-	if v := f.Tenant.SecretVersion(record.Store, record.Path, 1); v != nil && v.DestroyAt != 0 {
-		p.Effects = append(repeatEffects("The object", v.DestroyAt, v.Destruction), p.Effects[1:]...)
-	}
-	p.Effects = append(p.Effects, f.riskEffects(command.DestroyKMIPObject{Secret: record.SecretRef})...)
+	p.Effects = slices.Concat(p.Effects, dates, f.riskEffects(command.DestroyKMIPObject{Secret: record.SecretRef}))
 	return p, nil
 }
 

@@ -72,9 +72,12 @@ func planDecision(f *Facts, id string) (*Plan, error) {
 }
 
 // waitingPeriod formats the waiting period of a destruction: that of the request under review, or the tenant's default.
-func (f *Facts) waitingPeriod() string {
+func (f *Facts) waitingPeriod() string { return formatDays(f.wait()) }
+
+// wait is like waitingPeriod, in milliseconds.
+func (f *Facts) wait() int64 {
 	if d, ok := f.request.(command.Delayed); ok {
-		return formatDays(d.WaitingPeriod().Milliseconds())
+		return d.WaitingPeriod().Milliseconds()
 	}
-	return formatDays(f.Tenant.Record().EffectiveSettings().DestructionDelay())
+	return max(f.DestroyWait, f.Tenant.Record().EffectiveSettings().DestructionDelay())
 }

@@ -19,8 +19,8 @@ var secretOperations = []Operation{
 	{
 		Action: rbac.DestroySecret, approvalRule: entity.ActionDestroyKey,
 		plan: onSecret(func(f *Facts, versions string) Effect {
-			return effect("Every node immediately stops returning %s. The values are erased after %s; you can cancel "+
-				"until then. Data that was encrypted with an erased value is unrecoverable.", versions,
+			return effect("Every node immediately stops returning %s. You can cancel until the values are erased, which "+
+				"takes at least %s. Data that was encrypted with an erased value is unrecoverable.", versions,
 				f.waitingPeriod())
 		}, secretGuardEffects),
 	},
@@ -79,15 +79,19 @@ func onSecret(
 	}
 }
 
-// secretGuardEffects names the first versions that are already scheduled for destruction, and shows the loss guard's verdict.
+// secretGuardEffects names the first versions that are already scheduled for destruction, and shows the date
+// and the loss guard's verdict.
 func secretGuardEffects(f *Facts, s *entity.Secret, numbers []uint32) (list []Effect) {
+	var records []any
 	for _, number := range numbers {
-		if len(list) == maxListedNames {
-			break
-		}
 		v := f.Tenant.SecretVersion(s.Store, s.Path, number)
-		list = append(list, repeatEffects(fmt.Sprint("Version ", number), v.DestroyAt, v.Destruction)...)
+		records = append(records, v)
+		if len(list) < maxListedNames {
+			list = append(list, repeatEffects(fmt.Sprint("Version ", number), v.DestroyAt, v.Destruction)...)
+		}
 	}
+
+	list = append(list, f.erasureEffects(records...)...)
 	return append(list, f.riskEffects(command.ScheduleSecretDestruction{Secret: s.SecretRef, Versions: numbers})...)
 }
 

@@ -51,11 +51,12 @@ const (
 )
 
 // DestructionKind returns the kind of the version's scheduled destruction. Before cluster protocol version 9, a client's
-// deletion left no trace in a version that had a reason already. Such a version gets the protection of a user's request.
+// deletion left no trace in a version that had a reason already. Such a version counts as a user's here, and
+// package erasure consults its context.
 func (v *Version) DestructionKind() DestructionKind {
 	byVaultClient := v.Reason == ReasonTransitDeleted || v.Reason == ReasonTransitTrimmed
-	byCreator := v.Deleted || v.KeyName != "" && strings.HasPrefix(v.Reason, ReasonDeletedBy)
-	if byVaultClient || byCreator {
+	byApplication := v.KeyName != "" && strings.HasPrefix(v.Reason, ReasonDeletedBy)
+	if byVaultClient || byApplication || v.Deleted {
 		return v.Destruction.KindOf(v.DestroyAt, ClientDestruction)
 	}
 	return v.Destruction.KindOf(v.DestroyAt, UserDestruction)

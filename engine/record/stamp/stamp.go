@@ -25,7 +25,7 @@ func NewHistory() uint64 {
 	return binary.BigEndian.Uint64(random[:]) | 1
 }
 
-// precautionMask covers the bits that are 0 in the ID of a precaution. Other IDs are odd.
+// precautionMask covers the bits that are 0 in the ID of a precaution. Other IDs are odd, or from NewRollback.
 const precautionMask = 0xffff
 
 // NewPrecautionID returns a random ID for the history that command.NewPrecaution starts. The ID carries that mark because

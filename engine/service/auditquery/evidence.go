@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -46,21 +47,17 @@ type Activity struct {
 	KnownSince time.Time
 	Lacks      string
 
+	// UsedUntil and AttemptedUntil end the quiet periods of the uses and of the attempts. Such a period is
+	// loss.QuietPeriod, or the retention of the only record if that is shorter. Confirmed clock jumps do not count.
+	UsedUntil, AttemptedUntil time.Time
+
 	coveredAt time.Time // when the records since KnownSince will suffice
 }
 
-// QuietAt returns the earliest time at which the records show loss.QuietPeriod without a use or an attempt. The result
+// QuietAt returns the earliest time at which the records show a quiet period without a use or an attempt. The result
 // may be zero or in the past. It means nothing while Evidence.Gaps is not empty.
 func (a Activity) QuietAt() time.Time {
-	var at time.Time
-	if last := later(a.LastUse, a.LastAttempt); !last.IsZero() {
-		at = last.Add(loss.QuietPeriod)
-	}
-
-	if !a.KnownSince.IsZero() {
-		at = later(at, cmp.Or(a.coveredAt, a.KnownSince.Add(loss.QuietPeriod)))
-	}
-	return at
+	return later(later(a.UsedUntil, a.AttemptedUntil), a.coveredAt)
 }
 
 // Evidence holds the Activity of several materials.
@@ -91,6 +88,7 @@ func (s *Service) Evidence(ctx context.Context, tenantID string, of []Material) 
 	c := &collector{
 		Evidence: &Evidence{activities: make(map[Material]*Activity, len(of))},
 		service:  s, tenantID: tenantID, tenant: s.base.Store.View().Tenant(tenantID), now: s.base.Clock().Earliest(),
+		jumps: s.base.Guard.Jumps(),
 	}
 
 	var versions, masters, secrets []Material
@@ -120,12 +118,20 @@ type collector struct {
 	tenantID string
 	tenant   usecase.TenantView
 	now      time.Time
+	jumps    clock.Jumps
+}
+
+// nodeRow is a row of one node's totals.
+type nodeRow struct {
+	*audit.UsageRow
+
+	period time.Duration // the quiet period of that node's records
 }
 
 // query passes the selected uses in the last loss.QuietPeriod to a function, and notes what they lack for the materials.
-// The texts of the rows are escaped.
-func (c *collector) query(ctx context.Context, of []Material, uses *audit.UseQuery, visit func(*UsageRow)) {
-	uses.FromDay = c.now.Add(-loss.QuietPeriod).UTC().Format(time.DateOnly)
+// The texts of the rows are escaped, and a row may be passed twice.
+func (c *collector) query(ctx context.Context, of []Material, uses *audit.UseQuery, visit func(nodeRow)) {
+	uses.FromDay = c.jumps.Before(c.now, loss.QuietPeriod).UTC().Format(time.DateOnly)
 	uses.ByKeyID = true
 	q := audit.UsageQuery{Tenant: c.tenantID, Limit: pageRows + 1, Uses: uses}
 
@@ -136,11 +142,13 @@ func (c *collector) query(ctx context.Context, of []Material, uses *audit.UseQue
 		}
 		c.noteGaps(of, &q, parts)
 
-		page := mergeUsage(parts, pageRows)
-		for i := range page.Rows {
-			visit(&page.Rows[i])
+		for i := range parts {
+			for j := range parts[i].Rows {
+				visit(nodeRow{&parts[i].Rows[j], parts[i].period()})
+			}
 		}
 
+		page := mergeUsage(parts, pageRows)
 		if page.Next == "" {
 			return
 		}
@@ -159,31 +167,44 @@ func (c *collector) noteGaps(of []Material, q *audit.UsageQuery, parts []NodeUsa
 			continue
 		}
 
+		closesAt := g.closesAt(c.jumps)
 		for _, m := range of {
 			existed := m.created <= g.until.UnixMilli()
 			a := c.activities[m]
-			if existed && g.closesAt().After(later(c.now, a.coveredAt)) {
+			if existed && closesAt.After(later(c.now, a.coveredAt)) {
 				a.KnownSince = g.until
 				a.Lacks = g.reason
-				a.coveredAt = g.closesAt()
+				a.coveredAt = closesAt
 			}
 		}
 	}
 }
 
-// addUse records a successful use at a time in Unix milliseconds, unless that is 0.
-func (c *collector) addUse(m Material, at int64, subject string) {
-	if a := c.activities[m]; at > 0 && time.UnixMilli(at).After(a.LastUse) {
-		a.LastUse = time.UnixMilli(at)
-		a.LastUser = c.displayName(subject)
+// addUse records a row's successful use at a time in Unix milliseconds, unless that is 0.
+func (c *collector) addUse(m Material, at int64, row nodeRow) {
+	if at <= 0 {
+		return
+	}
+
+	a, t := c.activities[m], time.UnixMilli(at)
+	a.UsedUntil = later(a.UsedUntil, c.jumps.After(t, row.period))
+	if t.After(a.LastUse) {
+		a.LastUse = t
+		a.LastUser = c.displayName(row.Subject)
 	}
 }
 
 // addAttempt is like addUse for a rejected request.
-func (c *collector) addAttempt(m Material, at int64, subject string) {
-	if a := c.activities[m]; at > 0 && time.UnixMilli(at).After(a.LastAttempt) {
-		a.LastAttempt = time.UnixMilli(at)
-		a.LastAttempter = c.displayName(subject)
+func (c *collector) addAttempt(m Material, at int64, row nodeRow) {
+	if at <= 0 {
+		return
+	}
+
+	a, t := c.activities[m], time.UnixMilli(at)
+	a.AttemptedUntil = later(a.AttemptedUntil, c.jumps.After(t, row.period))
+	if t.After(a.LastAttempt) {
+		a.LastAttempt = t
+		a.LastAttempter = c.displayName(row.Subject)
 	}
 }
 
@@ -195,8 +216,14 @@ func (c *collector) addCounts(m Material, key string) {
 	}
 
 	at := max(counts.LastProtect, counts.LastProcess)
-	if a := c.activities[m]; at > 0 && time.UnixMilli(at).After(a.LastUse) {
-		a.LastUse = time.UnixMilli(at)
+	if at <= 0 {
+		return
+	}
+
+	a, t := c.activities[m], time.UnixMilli(at)
+	a.UsedUntil = later(a.UsedUntil, c.jumps.After(t, loss.QuietPeriod))
+	if t.After(a.LastUse) {
+		a.LastUse = t
 		a.LastUser = ""
 	}
 }

@@ -1,6 +1,7 @@
 package auditquery_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -10,9 +11,11 @@ import (
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/keyops"
 	"cryptoserve/engine/service/secrets"
+	"cryptoserve/engine/service/signingobjects"
 	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
 )
@@ -178,3 +181,80 @@ func TestEvidenceOfSecretVersions(t *testing.T) {
 }
 
 func TestMain(m *testing.M) { testbed.Main(m) }
+
+func TestMetadataOfADestroyedSecretIsAnAttempt(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t, testbed.SearchOwnLog)
+	w.FreezeClock()
+	ctx, service, ref := t.Context(), w.Engine.Secrets, testbed.StoredSecret
+
+	caller := w.WriteSecret("one")
+	m := auditquery.OfSecretVersion(w.Store.View().Tenant(w.Tenant).SecretVersion(ref.Store, ref.Path, 1))
+	describe := func(c *usecase.Call) func() { return func() { _, _ = service.SecretMetadata(ctx, c, ref) } }
+	wantAttempt(w, "readable", m, false, describe(caller()))
+
+	for _, d := range []secrets.Destruction{{Versions: []uint32{1}, Reason: "test"}, {All: true, Reason: "test"}} {
+		w.Check(testbed.ErrorOf(service.DestroySecret(ctx, testbed.Forced(w.Owner()), ref, d)))
+		wantAttempt(w, "destroyed", m, true, describe(caller()))
+		wantAttempt(w, "by a user", m, false, describe(w.Owner()))
+		wantAttempt(w, "without permission", m, false, describe(w.Call()))
+	}
+}
+
+func TestAttemptOnAMovedSecretWithALongPath(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t, testbed.SearchOwnLog)
+	w.FreezeClock()
+	ctx, service, ref := t.Context(), w.Engine.Secrets, testbed.StoredSecret
+
+	w.WriteSecret("creates the store")
+	app, err := w.Engine.Applications.CreateApplication(ctx, w.Appliance(w.Tenant), applications.ApplicationSpec{
+		Name: "long", SecretGrants: []entity.SecretGrant{{Store: ref.Store, Path: "*", Read: true, Write: true}},
+	})
+	w.Check(err)
+	caller := func() *usecase.Call { return testbed.CallOf(testbed.Subject(app)) }
+
+	ref.Path = strings.Repeat("ab/", entity.MaxSecretName)[:entity.MaxSecretName-len(ref.Store)-2] + "z"
+	write := func() { w.Check(testbed.ErrorOf(service.WriteSecret(ctx, caller(), ref, []byte("value"), nil))) }
+	write()
+	write()
+	w.Check(testbed.ErrorOf(service.DestroySecret(ctx, caller(), ref, secrets.Destruction{All: true})))
+	w.Advance(time.Second)
+	write()
+	w.Advance(48 * time.Hour)
+
+	var moved auditquery.Material
+	for v := range w.Store.View().Tenant(w.Tenant).SecretVersionsIn(ref.Store) {
+		if v.Number == 2 {
+			moved = auditquery.OfSecretVersion(v)
+		}
+	}
+	wantAttempt(w, "reused path", moved, true, func() { _, _ = service.ReadSecret(ctx, caller(), ref, 2) })
+}
+
+func TestPKCS11SearchThatMissesADestroyedVersionCounts(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t, testbed.SearchOwnLog)
+	w.FreezeClock()
+	ctx := t.Context()
+
+	name := w.NewKey(algs.Ed25519, keys.Host)
+	old := w.Store.View().Tenant(w.Tenant).NamedKeyVersions(name)[0]
+	w.Check(testbed.ErrorOf(w.Engine.NamedKeys.RotateKey(ctx, w.Owner(), name)))
+	w.Check(testbed.ErrorOf(w.Engine.KeyVersions.DestroyVersion(ctx, w.Owner(), old.ID, "retired", nil)))
+
+	m := auditquery.OfVersion(old)
+	search := func(c *usecase.Call, f signingobjects.Filter) func() {
+		return func() { _, _ = w.Engine.SigningObjects.SigningObjects(ctx, c, old.Context, f, usecase.Range{}) }
+	}
+	byID := signingobjects.Filter{ID: new(old.ObjectLabel(keys.PrivateKeyObject).ID)}
+	stranger := w.ApplicationCall(w.NewApplication(w.Tenant, "stranger", "payment-data"))
+
+	wantAttempt(w, "by ID", m, true, search(w.Call(), byID))
+	wantAttempt(w, "by label", m, true, search(w.Call(), signingobjects.Filter{Label: new(name + ".v1")}))
+	wantAttempt(w, "the active version's label", m, false, search(w.Call(), signingobjects.Filter{Label: &name}))
+	wantAttempt(w, "another label", m, false, search(w.Call(), signingobjects.Filter{Label: new(name + ".v7")}))
+	wantAttempt(w, "list", m, false, search(w.Call(), signingobjects.Filter{}))
+	wantAttempt(w, "by a user", m, false, search(w.Owner(), byID))
+	wantAttempt(w, "without permission", m, false, search(stranger, byID))
+}

@@ -31,10 +31,10 @@ func (c *collector) addVersions(ctx context.Context, all []Material) {
 		}
 		uses.KeyContexts = slices.Compact(uses.KeyContexts)
 
-		c.query(ctx, of, &uses, func(row *UsageRow) {
+		c.query(ctx, of, &uses, func(row nodeRow) {
 			if m, ok := byID[row.KeyID]; ok {
-				c.addUse(m, row.LastSuccess, row.Subject)
-				c.addAttempt(m, row.LastRejection, row.Subject)
+				c.addUse(m, row.LastSuccess, row)
+				c.addAttempt(m, row.LastRejection, row)
 			}
 		})
 		for _, m := range of {
@@ -56,7 +56,7 @@ func (c *collector) addLegacyMasters(ctx context.Context, all []Material) {
 
 		for names := range slices.Chunk(slices.Compact(contexts), materialsPerQuery) {
 			uses := &audit.UseQuery{Names: names, KeyContexts: names}
-			c.query(ctx, []Material{m}, uses, func(row *UsageRow) { c.addLegacyRow(m, row) })
+			c.query(ctx, []Material{m}, uses, func(row nodeRow) { c.addLegacyRow(m, row) })
 
 			for _, name := range names {
 				c.addCounts(m, keys.LegacyUse(m.master, name))
@@ -67,7 +67,7 @@ func (c *collector) addLegacyMasters(ctx context.Context, all []Material) {
 
 // addLegacyRow adds a row if its key ID belongs to the master key. After a repeated import, an ID stands for several
 // keys. An attempt then counts for all of them, and only the usage counts show which one was used.
-func (c *collector) addLegacyRow(m Material, row *UsageRow) {
+func (c *collector) addLegacyRow(m Material, row nodeRow) {
 	var own, others int
 	for _, id := range keys.LegacyIDs(row.KeyID) {
 		switch k := c.tenant.LegacyKey(id); {
@@ -80,9 +80,9 @@ func (c *collector) addLegacyRow(m Material, row *UsageRow) {
 	}
 
 	if own > 0 {
-		c.addAttempt(m, row.LastRejection, row.Subject)
+		c.addAttempt(m, row.LastRejection, row)
 	}
 	if own > 0 && others == 0 {
-		c.addUse(m, row.LastSuccess, row.Subject)
+		c.addUse(m, row.LastSuccess, row)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,9 +15,11 @@ import (
 
 // This file finds the uses of secret versions and KMIP objects. Their records hold names, which can pass to another secret.
 
-// secretUses are the actions that use a stored value. Writing one is no use.
+// secretUses are the actions that use a stored value. Writing one is no use. The totals have those of the
+// second line only with audit.CauseAwaitsErasure.
 var secretUses = []string{
 	string(rbac.ReadSecret), string(rbac.KMIPGet), string(rbac.KMIPEncrypt), string(rbac.KMIPDecrypt),
+	string(rbac.ReadSecretMetadata), string(rbac.KMIPLocate), string(rbac.KMIPDescribe),
 }
 
 // namedVersion is a secret version during one of the periods in which its secret had a name.
@@ -47,7 +48,7 @@ func (c *collector) addSecretVersions(ctx context.Context, all []Material) {
 		}
 		uses.Names = slices.Collect(maps.Keys(byName))
 
-		c.query(ctx, of, &uses, func(row *UsageRow) {
+		c.query(ctx, of, &uses, func(row nodeRow) {
 			for i := range byName[row.Resource] {
 				c.addSecretRow(&byName[row.Resource][i], row)
 			}
@@ -70,24 +71,25 @@ func (c *collector) namesOf(m Material) (names []namedVersion) {
 	return names
 }
 
-func (c *collector) addSecretRow(v *namedVersion, row *UsageRow) {
+func (c *collector) addSecretRow(v *namedVersion, row nodeRow) {
 	isObject := v.record.KMIP != nil
-	if readsSecret := rbac.Action(row.Action) == rbac.ReadSecret; readsSecret == isObject {
+	action := rbac.Action(row.Action)
+	if readsSecret := action == rbac.ReadSecret || action == rbac.ReadSecretMetadata; readsSecret == isObject {
 		return
 	}
 
-	namesVersion := row.KeyID == "v"+strconv.FormatUint(uint64(v.number), 10)
+	namesVersion := row.KeyID == audit.SecretKeyID(v.number)
 	if namesVersion || isObject {
-		c.addUse(v.Material, v.within(row.Day, row.LastSuccess), row.Subject)
+		c.addUse(v.Material, v.within(row.Day, row.LastSuccess), row)
 	}
 	if namesVersion || c.isEarlierAttempt(v, row) {
-		c.addAttempt(v.Material, v.within(row.Day, row.LastRejection), row.Subject)
+		c.addAttempt(v.Material, v.within(row.Day, row.LastRejection), row)
 	}
 }
 
 // isEarlierAttempt reports whether a row has rejections that a release before 2.0 did not attribute: those of a KMIP object
 // or a removed secret. The caller's current grants decide whether it was authorized.
-func (c *collector) isEarlierAttempt(v *namedVersion, row *UsageRow) bool {
+func (c *collector) isEarlierAttempt(v *namedVersion, row nodeRow) bool {
 	lastOfRemoved := v.record.Removed && v.number == v.record.RemovedThrough && row.LastRejection >= v.record.UpdatedAt
 	wasUnattributed := lastOfRemoved || v.record.KMIP != nil
 	app := c.tenant.Application(row.Subject)

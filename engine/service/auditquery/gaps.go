@@ -8,6 +8,7 @@ import (
 
 	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
@@ -23,7 +24,7 @@ type gap struct {
 	period time.Duration
 }
 
-func (g gap) closesAt() time.Time { return g.until.Add(g.period) }
+func (g gap) closesAt(jumps clock.Jumps) time.Time { return jumps.After(g.until, g.period) }
 
 // findGaps returns the gaps in the period of a query, apart from the nodes that did not respond.
 func findGaps(view usecase.View, q *audit.UsageQuery, parts []NodeUsage) []gap {
@@ -45,6 +46,11 @@ func departedLogs(view usecase.View, period time.Duration) (gaps []gap) {
 		reason := "the audit records before " + formatTime(restored) + " are missing, because this site was then " +
 			"restored from a backup"
 		gaps = append(gaps, gap{reason, restored, period})
+	}
+
+	if found := view.Past().Seen.LastRollback(); !found.IsZero() {
+		reason := "some audit records before " + formatTime(found) + " may be missing, because the disks were rolled back"
+		gaps = append(gaps, gap{reason, found, period})
 	}
 
 	for _, m := range view.Members() {

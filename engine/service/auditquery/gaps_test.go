@@ -6,6 +6,7 @@ import (
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/stamp"
 	"cryptoserve/engine/usecase"
 )
 
@@ -18,6 +19,7 @@ type membersView struct {
 }
 
 func (v *membersView) Cluster() *entity.Cluster                    { return &v.cluster }
+func (*membersView) Past() *stamp.Past                             { return &stamp.Past{} }
 func (v *membersView) Members() []*entity.Member                   { return v.members }
 func (v *membersView) AuditMemberships() []*entity.AuditMembership { return v.past }
 
@@ -75,7 +77,7 @@ func TestGapsCloseOnTime(t *testing.T) {
 
 		var left time.Duration
 		for _, g := range append(findGaps(&c.view, q, parts), unreadLogs(&c.view, parts)...) {
-			left = max(g.closesAt().Sub(now)/day, 0)
+			left = max(g.closesAt(nil).Sub(now)/day, 0)
 			if g.until.IsZero() {
 				left = open
 			}

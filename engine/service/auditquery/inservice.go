@@ -9,7 +9,7 @@ import (
 	"cryptoserve/engine/access/loss"
 )
 
-// InService is material that a request would destroy, and that nobody has taken out of service.
+// InService is material that a request would destroy, and that no user has taken out of service.
 type InService struct {
 	Material
 	// Name and SafeWay become part of a loss.Risk.
@@ -37,14 +37,13 @@ func (s *Service) UseRisks(ctx context.Context, tenantID string, list []InServic
 // against returns why m cannot be called unused, or "".
 func (e *Evidence) against(m InService, now time.Time) string {
 	a := e.Of(m.Material)
-	a.LastAttempt = time.Time{}
 
 	switch {
-	case a.LastUse.Add(loss.QuietPeriod).After(now):
+	case a.UsedUntil.After(now):
 		return fmt.Sprintf("%s used %s at %s", cmp.Or(a.LastUser, "an application"), m.Name, a.LastUse.UTC().Format(time.RFC3339))
 	case len(e.Gaps) > 0:
 		return fmt.Sprintf("%s may be in use, because records are missing (%s)", m.Name, e.Gaps[0])
-	case a.QuietAt().After(now):
+	case a.coveredAt.After(now):
 		return fmt.Sprintf("%s may be in use, because records before %s are missing (%s)",
 			m.Name, a.KnownSince.UTC().Format(time.RFC3339), a.Lacks)
 	default:

@@ -130,7 +130,7 @@ func (f *UseFilter) checkKeyID(tenant usecase.TenantView) error {
 func (f *UseFilter) versionExists(tenant usecase.TenantView) bool {
 	if name, ofSecret := strings.CutPrefix(f.Object, "secret:"); ofSecret {
 		versions := tenant.SecretVersions(entity.SplitSecretName(name, tenant.SecretStore))
-		return slices.ContainsFunc(versions, func(v *entity.SecretVersion) bool { return f.KeyID == fmt.Sprint("v", v.Number) })
+		return slices.ContainsFunc(versions, func(v *entity.SecretVersion) bool { return f.KeyID == audit.SecretKeyID(v.Number) })
 	}
 
 	if v := tenant.Version(f.KeyID); v != nil {

@@ -63,7 +63,7 @@ func (s *Service) forkIfRolledBack(ctx context.Context, unseen []*examined, hold
 	here := view.Past()
 	fork := command.ForkAfterLoss{
 		Origin:  here.Origin(),
-		History: stamp.NewHistory(),
+		History: stamp.NewRollback(s.base.Clock().Latest()),
 		At:      s.base.Clock().Latest().UnixMilli(), // a clock that is behind must not shorten a waiting period
 	}
 	rolledBack := false

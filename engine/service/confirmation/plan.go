@@ -151,7 +151,15 @@ func (s *Service) computePlan(
 			return s.namedKeys.FindAdoption(ctx, c, user, tenant, store, uri)
 		},
 	}
+	if f.DestroyWait, err = s.keyVersions.DestroyWait(tenant.Record().EffectiveSettings(), nil); err != nil {
+		return nil, err
+	}
+
 	if callers {
+		f.Erasure = func(records []any) (int64, loss.Risks) {
+			last := s.erasures.Last(ctx, user.Tenant, records)
+			return last.At, last.Delays
+		}
 		f.Callers = func(u impact.Use) ([]impact.Caller, []string) { return s.recentCallers(ctx, user, tenant, u) }
 		f.Risks = func(cmd command.Command) loss.Risks { return s.base.Risks(ctx, c, cmd) }
 	}

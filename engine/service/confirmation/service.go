@@ -8,6 +8,8 @@ import (
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/backups"
+	"cryptoserve/engine/service/erasure"
+	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/service/masterkeys"
 	"cryptoserve/engine/service/membership"
 	"cryptoserve/engine/service/namedkeys"
@@ -23,10 +25,12 @@ type Keyring interface {
 
 // Deps holds the parts of the engine that the service uses. All are required.
 type Deps struct {
-	Audit     *auditquery.Service
-	Keyring   Keyring
-	NamedKeys *namedkeys.Service
-	Nodes     *nodes.Service
+	Audit       *auditquery.Service
+	Erasures    *erasure.Service
+	Keyring     Keyring
+	KeyVersions *keyversions.Service
+	NamedKeys   *namedkeys.Service
+	Nodes       *nodes.Service
 
 	// These hold requests that await a second operator.
 	Backups    *backups.Service
@@ -37,13 +41,15 @@ type Deps struct {
 
 // Service implements the package's operations. It is safe for concurrent use.
 type Service struct {
-	base      *usecase.Base
-	store     usecase.Store
-	now       func() time.Time
-	audit     *auditquery.Service
-	keyring   Keyring
-	namedKeys *namedkeys.Service
-	nodes     *nodes.Service
+	base        *usecase.Base
+	store       usecase.Store
+	now         func() time.Time
+	audit       *auditquery.Service
+	erasures    *erasure.Service
+	keyring     Keyring
+	keyVersions *keyversions.Service
+	namedKeys   *namedkeys.Service
+	nodes       *nodes.Service
 
 	backups    *backups.Service
 	masterKeys *masterkeys.Service
@@ -56,5 +62,6 @@ func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
 		base: base, store: base.Store, now: base.Now, audit: d.Audit, keyring: d.Keyring, namedKeys: d.NamedKeys,
 		nodes: d.Nodes, backups: d.Backups, masterKeys: d.MasterKeys, membership: d.Membership, settings: d.Settings,
+		erasures: d.Erasures, keyVersions: d.KeyVersions,
 	}
 }

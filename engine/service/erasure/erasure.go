@@ -61,8 +61,10 @@ func (s *Service) Dates(ctx context.Context, tenant string, records []any) map[a
 	all := slices.Concat(queue, records)
 
 	var materials []auditquery.Material
-	for _, record := range all {
-		if d := destructionOf(record); d.kind == keys.UserDestruction {
+	destructions := make([]destruction, len(all))
+	for i, record := range all {
+		destructions[i] = s.destructionOf(record)
+		if d := destructions[i]; d.kind == keys.UserDestruction {
 			materials = append(materials, d.material)
 		}
 	}
@@ -71,8 +73,8 @@ func (s *Service) Dates(ctx context.Context, tenant string, records []any) map[a
 	backupRisks := s.deps.BackupRisks()
 
 	dates := make(map[any]Date, len(all))
-	for _, record := range all {
-		dates[record] = destructionOf(record).date(evidence, backupRisks)
+	for i, record := range all {
+		dates[record] = destructions[i].date(evidence, backupRisks)
 	}
 
 	keepOrder(dates, queue)
@@ -81,14 +83,16 @@ func (s *Service) Dates(ctx context.Context, tenant string, records []any) map[a
 
 // Date is like Dates for one record.
 func (s *Service) Date(ctx context.Context, tenant string, record any) Date {
-	if destructionOf(record).kind == keys.NoDestruction {
+	if storedDestruction(record).kind == keys.NoDestruction {
 		return Date{}
 	}
 	return s.Dates(ctx, tenant, []any{record})[record]
 }
 
 // DependsOnUse reports whether uses and attempts delay a record's erasure.
-func DependsOnUse(record any) bool { return destructionOf(record).kind == keys.UserDestruction }
+func (s *Service) DependsOnUse(record any) bool {
+	return s.destructionOf(record).kind == keys.UserDestruction
+}
 
 // destruction is the schedule that a record stores.
 type destruction struct {
@@ -98,7 +102,36 @@ type destruction struct {
 	material auditquery.Material
 }
 
-func destructionOf(record any) destruction {
+// destructionOf is like storedDestruction, and also recognizes a Vault client's deletion that the record does not show.
+func (s *Service) destructionOf(record any) destruction {
+	d := storedDestruction(record)
+
+	v, isVersion := record.(*keys.Version)
+	guessed := isVersion && d.kind == keys.UserDestruction && v.Destruction.Kind == keys.NoDestruction
+	if guessed && deletedWithKey(s.base.Store.View().Tenant(d.tenant), v) {
+		d.kind = keys.ClientDestruction
+	}
+	return d
+}
+
+// deletedWithKey reports whether the deletion of a transit key scheduled a version's destruction. It gave all versions
+// the date of the newest one, except those that a user had already destroyed.
+func deletedWithKey(tenant usecase.TenantView, v *keys.Version) bool {
+	c := tenant.Context(v.Context)
+	ofTransitKey := v.KeyName == "" || v.KeyName == v.Context
+	if c == nil || !c.TransitDeleted() || !ofTransitKey {
+		return false
+	}
+
+	for newest := range tenant.VersionsBelow(v.Context, v.KeyName, 0) {
+		lag := time.Duration(newest.DestroyedAt-v.DestroyAt) * time.Millisecond
+		erasedOnThatDate := newest.State == keys.Destroyed && lag >= 0 && lag < time.Hour // its record has lost the date
+		return newest.DestroyAt == v.DestroyAt || erasedOnThatDate
+	}
+	return false
+}
+
+func storedDestruction(record any) destruction {
 	switch r := record.(type) {
 	case *keys.Version:
 		return destruction{r.Tenant, r.DestructionKind(), r.DestroyAt, auditquery.OfVersion(r)}
@@ -140,14 +173,23 @@ func (d destruction) date(evidence *auditquery.Evidence, backupRisks loss.Risks)
 
 // describe returns the event from which an activity's quiet period counts.
 func describe(a auditquery.Activity) string {
-	const rule = ", and an erasure waits for 30 days without a use or an attempt"
-
-	switch quietSince := a.QuietAt().Add(-loss.QuietPeriod); {
-	case a.LastAttempt.Equal(quietSince):
-		return "a caller tried to use it at " + quietSince.UTC().Format(time.RFC3339) + rule
-	case a.LastUse.Equal(quietSince):
-		return "it was used at " + quietSince.UTC().Format(time.RFC3339) + rule
+	switch quietAt := a.QuietAt(); {
+	case a.AttemptedUntil.Equal(quietAt):
+		return "a caller tried to use it at " + describeWait(a.LastAttempt, quietAt)
+	case a.UsedUntil.Equal(quietAt):
+		return "it was used at " + describeWait(a.LastUse, quietAt)
 	default:
 		return "its uses before " + a.KnownSince.UTC().Format(time.RFC3339) + " are unknown (" + a.Lacks + ")"
 	}
+}
+
+func describeWait(from, until time.Time) string {
+	period := "30 days"
+	switch wait := until.Sub(from); {
+	case wait < loss.QuietPeriod:
+		period = "the audit retention period"
+	case wait > loss.QuietPeriod:
+		period = "30 days, not counting a confirmed clock jump,"
+	}
+	return from.UTC().Format(time.RFC3339) + ", and an erasure waits for " + period + " without a use or an attempt"
 }

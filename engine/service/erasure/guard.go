@@ -11,38 +11,51 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// maxCheckAge is how long a Check permits erasures. It cannot know of an attempt within that time.
-const maxCheckAge = 500 * time.Millisecond
+// A Check cannot know of an attempt after its query began. Both limits count from then.
+const (
+	// reuseCheckFor is how long further erasures may start with a check. It exceeds the time limit of the query.
+	reuseCheckFor = 30 * time.Second
+	// maxCheckAge is how long the loss guard accepts a check. It leaves a slow disk time for the erasure's audit record.
+	maxCheckAge = time.Minute
+)
+
+var outdatedCheck = loss.Risks{{
+	Evidence: "the audit logs were read over a minute ago, so the latest attempts are unknown",
+	SafeWay:  "the erasure is retried automatically; check the speed of the audit disk",
+}}
 
 // Check holds the dates of a batch of records, so that their erasures need no query each.
 type Check struct {
 	Dates map[any]Date
-	at    time.Time
+	began time.Time
 }
 
 // Check is like Dates, for a caller that is about to erase the records.
 func (s *Service) Check(ctx context.Context, tenant string, records []any) *Check {
-	dates := s.Dates(ctx, tenant, records)
-	return &Check{Dates: dates, at: s.base.Now()}
+	began := s.base.Now()
+	return &Check{Dates: s.Dates(ctx, tenant, records), began: began}
 }
 
-// Covers reports whether a check, which may be nil, has the records and is recent enough to erase them.
-func (s *Service) Covers(check *Check, records ...any) bool {
-	if check == nil {
-		return false
-	}
+// Covers reports whether a check has the record and is recent enough to start its erasure.
+func (s *Service) Covers(check *Check, record any) bool {
+	return check.has([]any{record}) && check.younger(reuseCheckFor, s.base.Now())
+}
 
-	age := s.base.Now().Sub(check.at)
+func (c *Check) has(records []any) bool {
 	unchecked := func(record any) bool {
-		_, known := check.Dates[record]
+		_, known := c.Dates[record]
 		return !known
 	}
-	return age >= 0 && age <= maxCheckAge && !slices.ContainsFunc(records, unchecked)
+	return c != nil && !slices.ContainsFunc(records, unchecked)
+}
+
+func (c *Check) younger(limit time.Duration, now time.Time) bool {
+	return now.Sub(c.began).Abs() < limit
 }
 
 type checkKey struct{}
 
-// WithCheck returns a context in which the loss guard uses the check as long as it covers a command.
+// WithCheck returns a context in which the loss guard uses the check, if it has the records of a command.
 func WithCheck(ctx context.Context, check *Check) context.Context {
 	return context.WithValue(ctx, checkKey{}, check)
 }
@@ -80,7 +93,7 @@ func (s *Service) immediateLegacyRisks(ctx context.Context, _ *usecase.Call, cmd
 
 	risks := s.risks(ctx, cmd.Tenant, []any{&due})
 	for i := range risks {
-		risks[i].SafeWay = "give the tenant a waiting period for destructions, so that the erasure can wait"
+		risks[i].SafeWay = "request the destruction again, so that it has a waiting period"
 	}
 	return risks
 }
@@ -88,8 +101,12 @@ func (s *Service) immediateLegacyRisks(ctx context.Context, _ *usecase.Call, cmd
 // risks returns the reasons against erasing the records now. The state machine enforces their waiting periods.
 func (s *Service) risks(ctx context.Context, tenant string, records []any) (risks loss.Risks) {
 	check, _ := ctx.Value(checkKey{}).(*Check)
-	if !s.Covers(check, records...) {
+	needsQuery := slices.ContainsFunc(records, s.DependsOnUse)
+	if !needsQuery || !check.has(records) {
 		check = s.Check(ctx, tenant, records)
+	}
+	if needsQuery && !check.younger(maxCheckAge, s.base.Now()) {
+		return outdatedCheck
 	}
 
 	now := s.base.Clock().Earliest().UnixMilli()

@@ -14,7 +14,7 @@ func ForList[R any](ctx context.Context, s *Service, following func(*R) iter.Seq
 	var dates map[any]Date
 
 	return func(record *R) Date {
-		d := destructionOf(record)
+		d := storedDestruction(record)
 		if d.kind == keys.NoDestruction {
 			return Date{}
 		}
@@ -32,4 +32,15 @@ func ForList[R any](ctx context.Context, s *Service, following func(*R) iter.Seq
 		dates = s.Dates(ctx, d.tenant, batch)
 		return dates[record]
 	}
+}
+
+// Last returns the date of the record that is erased last.
+func (s *Service) Last(ctx context.Context, tenant string, records []any) (last Date) {
+	dates := s.Dates(ctx, tenant, records)
+	for _, record := range records {
+		if date := dates[record]; date.At > last.At {
+			last = date
+		}
+	}
+	return last
 }

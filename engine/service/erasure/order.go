@@ -65,13 +65,14 @@ func keepOrder(dates map[any]Date, queue []any) {
 			continue
 		}
 
-		ahead := sort.Search(len(queue), func(i int) bool { return destructionOf(queue[i]).due > v.DestroyAt })
+		ahead := sort.Search(len(queue), func(i int) bool { return storedDestruction(queue[i]).due > v.DestroyAt })
 		if ahead == 0 {
 			continue
 		}
 
 		blocker := latest[ahead-1]
-		if blocker.At > date.At || blocker.Open && !date.Open {
+		opensDate := blocker.Open && !date.Open
+		if blocker.At > date.At || opensDate {
 			dates[record] = Date{
 				At: max(date.At, blocker.At), Open: date.Open || blocker.Open, Delays: slices.Concat(date.Delays, heldBack),
 			}

@@ -87,8 +87,9 @@ func (s *Service) listLegacyMasters(tenant usecase.TenantView) []LegacyInfo {
 // DestroyLegacy schedules an imported master key and all its key versions for destruction after the tenant's waiting
 // period. The keys cannot be used during that period.
 //
-// A reason is required. Unless the call is forced, DestroyLegacy fails if any of the keys was used within 30 days or
-// the length of the waiting period. If the operation needs approval, DestroyLegacy returns the approval request.
+// A reason is required. Unless the call is forced, DestroyLegacy fails if any of the keys was used within 30 days.
+// Before cluster protocol version 9, it also fails, even if forced, after a use within the length of the waiting period.
+// If the operation needs approval, DestroyLegacy returns the approval request.
 func (s *Service) DestroyLegacy(ctx context.Context, c *usecase.Call, number uint32, reason string) (*entity.Approval, error) {
 	r := c.Begin(rbac.DestroyVersion)
 	r.Resource = LegacyLabel(number)
@@ -117,10 +118,16 @@ func (s *Service) DestroyLegacy(ctx context.Context, c *usecase.Call, number uin
 		if err != nil {
 			return nil, err
 		}
-		return command.DestroyLegacy{
+
+		cmd := command.DestroyLegacy{
 			Tenant: c.Subject.Tenant, Master: number, At: s.keyVersions.WaitStart(wait), Wait: wait, Reason: reason,
 			Force: s.base.ForceDestruction(c),
-		}, nil
+		}
+		if c.Force && tenant.LegacyCountsAsUsed(cmd) {
+			return nil, fault.NeedsVersion("engine.legacy",
+				"the imported keys may have been used within the waiting period: forcing their destruction requires", 9)
+		}
+		return cmd, nil
 	})
 }
 

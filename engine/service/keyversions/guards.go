@@ -94,7 +94,7 @@ func (s *Service) destructionRisks(ctx context.Context, _ *usecase.Call, cmd com
 	}})...)
 }
 
-// outOfService reports whether somebody has decided that v is no longer needed. A rotation does not decide that.
+// outOfService reports whether a user has decided that v is no longer needed. A rotation does not decide that.
 func outOfService(tenant usecase.TenantView, v *keys.Version) bool {
 	key := keyref.TransitKey{Context: tenant.Context(v.Context), NamedKey: tenant.NamedKey(v.KeyName)}
 	switch {

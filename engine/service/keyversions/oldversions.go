@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/internal/keyref"
@@ -49,33 +50,63 @@ func (s *Service) listOldVersionsInUse(
 			return nil, contexts.ErrNoContext
 		}
 	}
+
+	old := s.oldVersionsAfter(tenant, name)
 	return func(yield func(string, VersionInfo) bool) {
-		dateOf := s.listDates(ctx, tenant)
-		var candidates map[usageCursor]bool
-		if name == "" {
-			candidates = keysWithOldVersions(tenant)
-		}
-		for at := range keyCursors(tenant, name) {
-			if name == "" && !candidates[at] || at.before(from) {
-				continue
-			}
-			for v := range s.oldVersionsInUse(tenant, at, dateOf) {
-				at.number = v.Record.Number
-				if (at.sameKey(from) && at.number >= from.number) || yield(at.String(), v) {
-					continue
-				}
+		var position usageCursor
+		dateOf := erasure.ForList(ctx, s.erasures, func(*keys.Version) iter.Seq[*keys.Version] {
+			return scheduledAmong(old(position))
+		})
+
+		for at, v := range old(from) {
+			position = at
+			info := s.versionInfo(tenant, v)
+			info.Erasure = dateOf(v)
+			if !yield(at.String(), info) {
 				return
 			}
 		}
 	}, nil
 }
 
+// oldVersionsAfter returns a function that iterates over the KeyUsage list after a position.
+func (s *Service) oldVersionsAfter(tenant usecase.TenantView, name string) func(usageCursor) iter.Seq2[usageCursor, *keys.Version] {
+	candidates := sync.OnceValue(func() map[usageCursor]bool { return keysWithOldVersions(tenant) })
+
+	return func(from usageCursor) iter.Seq2[usageCursor, *keys.Version] {
+		return func(yield func(usageCursor, *keys.Version) bool) {
+			for at := range keyCursors(tenant, name) {
+				hasNoOldVersion := name == "" && !candidates()[at]
+				if hasNoOldVersion || at.before(from) {
+					continue
+				}
+
+				for v := range s.oldVersionsInUse(tenant, at) {
+					at.number = v.Number
+					listedEarlier := at.sameKey(from) && at.number >= from.number
+					if !listedEarlier && !yield(at, v) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+func scheduledAmong(list iter.Seq2[usageCursor, *keys.Version]) iter.Seq[*keys.Version] {
+	return func(yield func(*keys.Version) bool) {
+		for _, v := range list {
+			if v.DestroyAt != 0 && !yield(v) {
+				return
+			}
+		}
+	}
+}
+
 // oldVersionsInUse iterates over the versions of one key that have decrypted or verified data since a rotation replaced
 // them, or that still sign.
-func (s *Service) oldVersionsInUse(
-	tenant usecase.TenantView, at usageCursor, dateOf func(*keys.Version) erasure.Date,
-) iter.Seq[VersionInfo] {
-	return func(yield func(VersionInfo) bool) {
+func (s *Service) oldVersionsInUse(tenant usecase.TenantView, at usageCursor) iter.Seq[*keys.Version] {
+	return func(yield func(*keys.Version) bool) {
 		var newer *keys.Version
 		for v := range tenant.VersionsBelow(at.context, at.keyName, 0) {
 			info := s.versionInfo(tenant, v)
@@ -86,12 +117,7 @@ func (s *Service) oldVersionsInUse(
 			newer = v
 
 			inUse := info.Usage.LastProcess > since || v.KeepsSigning()
-			if info.Active || !inUse {
-				continue
-			}
-
-			info.Erasure = dateOf(v)
-			if !yield(info) {
+			if inUse && !info.Active && !yield(v) {
 				return
 			}
 		}

@@ -22,17 +22,33 @@ func (s *Service) objectRisks(ctx context.Context, c *usecase.Call, cmd command.
 	return s.config.Audit.UseRisks(ctx, cmd.Secret.Tenant, s.inService(tenant, record))
 }
 
-// storeRisks checks a request to destroy a store's objects. It includes those that a later batch would destroy, so that
-// the first batch fails instead of the last.
-func (s *Service) storeRisks(ctx context.Context, _ *usecase.Call, cmd command.DestroyKMIPObjects) loss.Risks {
+// storeRisks checks a request to destroy a store's objects. The first batch of an unforced destruction includes the
+// objects of later ones, so that it fails instead of the last. Any other batch checks only its own.
+func (s *Service) storeRisks(ctx context.Context, c *usecase.Call, cmd command.DestroyKMIPObjects) loss.Risks {
 	tenant := s.base.Store.View().Tenant(cmd.Tenant)
 	var list []auditquery.InService
+	var covered, earlier int
 	for record := range tenant.SecretsIn(cmd.Store, entity.Span{}) {
-		if cmd.Covers(tenant, record) {
+		ownBatchSuffices := c.Force || cmd.Force || earlier >= command.MaxDestroyedObjects
+		if ownBatchSuffices && covered >= command.MaxDestroyedObjects {
+			break
+		}
+
+		switch {
+		case cmd.Covers(tenant, record):
+			covered++
 			list = append(list, s.inService(tenant, record)...)
+		case destroyedFor(tenant, record, cmd.Reason):
+			earlier++
 		}
 	}
 	return s.config.Audit.UseRisks(ctx, cmd.Tenant, list)
+}
+
+// destroyedFor reports whether a user has destroyed an object with the given reason.
+func destroyedFor(tenant usecase.TenantView, record *entity.Secret, reason string) bool {
+	v := tenant.SecretVersion(record.Store, record.Path, materialVersion)
+	return v != nil && reason != "" && v.Reason == reason
 }
 
 // inService returns an object's material, unless the object is deactivated, compromised or destroyed.

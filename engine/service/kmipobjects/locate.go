@@ -86,9 +86,16 @@ func (s *Service) locate(ctx context.Context, c *usecase.Call, r *audit.Record, 
 	}
 	slices.SortFunc(found, newestFirst)
 	pacer.End()
-	if len(found) == 1 {
+
+	switch len(found) {
+	case 0:
+		if err := s.base.NoteMisses(c, r, q.misses(cl, stores, now)); err != nil {
+			return nil, err
+		}
+	case 1:
 		r.Resource = found[0].Path
 	}
+
 	_, err = s.client(ctx, c, rbac.KMIPLocate) // a scan may outlast the read lease
 	return found, err
 }

@@ -18,6 +18,10 @@ import (
 func (s *Service) DescribeObject(ctx context.Context, c *usecase.Call, id string) (Object, error) {
 	r := beginOn(c, rbac.KMIPDescribe, id)
 	record, err := s.findCurrent(ctx, c, &r, rbac.KMIPDescribe, id)
+	if awaitsErasure(record) {
+		missOf(record).Mark(&r)
+	}
+
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return Object{}, err
 	}
@@ -72,9 +76,6 @@ func (s *Service) markServed(ctx context.Context, c *usecase.Call, o Object) {
 	}
 }
 
-// auditedMaterial is materialVersion as the key ID of an audit record. It marks the failed requests of authorized clients.
-const auditedMaterial = "v1"
-
 // use is an operation that needs an object's material.
 type use struct {
 	action rbac.Action
@@ -120,7 +121,7 @@ func (s *Service) findUsable(ctx context.Context, c *usecase.Call, r *audit.Reco
 		return cl, Object{}, err
 	}
 
-	r.KeyID = auditedMaterial
+	r.KeyID = audit.SecretKeyID(materialVersion) // marks the failed requests of authorized clients
 	if record.KMIP.Destroyed() {
 		return cl, Object{}, ErrDestroyed
 	}

@@ -32,6 +32,7 @@ func (s *Service) SyncClock(ctx context.Context) (disagree []string) {
 	facts := s.nodes.Info(ctx)
 	for i := range facts {
 		if n := &facts[i]; n.ID != s.nodes.ID && n.Clock != nil {
+			s.base.Guard.AdoptJumps(*n.Clock, n.ClockJumps)
 			s.base.Guard.Adopt(*n.Clock)
 			if !s.base.Clock().Agrees(*n.Clock) {
 				disagree = append(disagree, n.ID)
@@ -45,7 +46,8 @@ func (s *Service) SyncClock(ctx context.Context) (disagree []string) {
 // confirmation through SyncClock. If the clock is already trusted and was not set back, nothing changes.
 //
 // After a forward jump, scheduled deletions are postponed by the size of the jump. Otherwise, a deletion that was
-// scheduled while the clock was behind would lose part of its waiting period.
+// scheduled while the clock was behind would lose part of its waiting period. The clock guard remembers the jump, so
+// that it does not count toward an erasure's quiet period either.
 func (s *Service) ConfirmClock(ctx context.Context, c *usecase.Call) error {
 	r := c.Begin(rbac.ConfirmClock)
 	r.Resource = s.nodes.ID

@@ -33,6 +33,8 @@ type NodeInfo struct {
 	Activity []MinuteActivity
 	// Clock is the node's current time as reported by its clock guard, which detects jumps of the system clock.
 	Clock *clock.Reading
+	// ClockJumps lists the confirmed jumps that the node knows.
+	ClockJumps clock.Jumps
 	// Generations lists the master key generations in the node's HSM, including any that the cluster has not recorded.
 	Generations []uint32
 	// Settings describes the settings in effect. It is nil until the node has applied them.

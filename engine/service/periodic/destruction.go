@@ -55,7 +55,7 @@ func (r *taskRound) destroyDue(ctx context.Context, view usecase.View, tenant st
 		case !known:
 			r.errs = append(r.errs, fmt.Errorf("no task destroys a %T", record))
 		case r.stillWaits(record, job.now):
-		case erasure.DependsOnUse(record):
+		case r.service.erasures.DependsOnUse(record):
 			job.position[record] = len(job.keys)
 			job.keys = append(job.keys, record)
 		default:
@@ -125,7 +125,8 @@ func (j *destructionJob) dateOf(ctx context.Context, record any) (*erasure.Check
 
 	if j.check != nil {
 		date, known := j.check.Dates[record]
-		if known && date.Waits(j.now) || erasures.Covers(j.check, record) {
+		knownToWait := known && date.Waits(j.now)
+		if knownToWait || erasures.Covers(j.check, record) {
 			return j.check, date
 		}
 	}

@@ -30,6 +30,8 @@ type erasures struct {
 
 	queries     atomic.Int64
 	unreachable atomic.Bool
+	retention   atomic.Int64 // that the node reports
+	queryTime   atomic.Int64 // that passes after the log has been read
 }
 
 func newErasures(t *testing.T, protocol uint32) *erasures {
@@ -40,6 +42,10 @@ func newErasures(t *testing.T, protocol uint32) *erasures {
 		c.Audit.Usage = func(ctx context.Context, q *audit.UsageQuery) []auditquery.NodeUsage {
 			w.queries.Add(1)
 			parts := ownLog(ctx, q)
+			parts[0].Retention = time.Duration(w.retention.Load())
+			if d := w.queryTime.Load(); d != 0 {
+				w.Advance(time.Duration(d))
+			}
 			if w.unreachable.Load() {
 				parts = append(parts, auditquery.NodeUsage{Node: "node_2", Problem: "unreachable"})
 			}
@@ -174,7 +180,7 @@ func TestErasureRechecksAgingEvidence(t *testing.T) {
 	w.Store.AfterPropose = func(_ context.Context, c command.Command) {
 		if cmd, ok := c.(command.DestroyVersion); ok && cmd.Key == first {
 			w.attempt("payment-data", ciphertext)
-			w.Advance(time.Second)
+			w.Advance(time.Minute)
 		}
 	}
 	w.wantErased(loss.QuietPeriod+time.Second, first, true)

@@ -29,7 +29,7 @@ func (j *destructionJob) dueSecrets(view usecase.View) *secretBatch {
 		case inOrder: // the version that held it back may be gone
 			first = append(first, v)
 		case waits:
-		case erasure.DependsOnUse(v):
+		case j.round.service.erasures.DependsOnUse(v):
 			last = append(last, v)
 		default:
 			first = append(first, v)
@@ -58,9 +58,10 @@ func (j *destructionJob) eraseSecrets(ctx context.Context, b *secretBatch) (done
 	// The rest would wait for the same reason as the last one.
 	rest := b.versions[size:]
 	last := check.Dates[b.versions[size-1]]
-	if last.Open || b.inOrder && last.Waits(j.now) {
+	holdsBackRest := b.inOrder && last.Waits(j.now)
+	if last.Open || holdsBackRest {
 		rest = slices.DeleteFunc(rest, func(record any) bool {
-			affected := b.inOrder || erasure.DependsOnUse(record)
+			affected := b.inOrder || s.erasures.DependsOnUse(record)
 			return affected && j.round.noteDate(j.tenant, record, last, j.now)
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
@@ -84,7 +85,7 @@ func (s *Service) ImportSecret(ctx context.Context, c *usecase.Call, in *Import)
 	err := s.base.BarrierOnce(ctx, c)
 	r := in.begin(c, action)
 	if in.Version != nil {
-		r.KeyID, r.In = auditVersion(in.Version.Number), len(in.Version.Value)
+		r.KeyID, r.In = audit.SecretKeyID(in.Version.Number), len(in.Version.Value)
 	}
 	var user *entity.User
 	if err == nil {
@@ -95,7 +96,7 @@ func (s *Service) ImportSecret(ctx context.Context, c *usecase.Call, in *Import)
 	}
 	cmd, res, err := s.planImport(ctx, c, in)
 	if imported, ok := cmd.(command.ImportSecret); ok && imported.Version != nil {
-		r.KeyID = auditVersion(imported.Version.Number) // an update may have renumbered it
+		r.KeyID = audit.SecretKeyID(imported.Version.Number) // an update may have renumbered it
 	}
 
 	writes := err == nil && cmd != nil && !in.DryRun

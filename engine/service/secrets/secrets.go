@@ -139,6 +139,9 @@ func read[T any](
 	if err == nil {
 		a, err = s.authorize(c, action, ref)
 	}
+	if err == nil && action == rbac.ReadSecretMetadata {
+		noteMetadataMiss(&r, c, a, ref)
+	}
 	if err == nil {
 		found, err = find(a)
 	}

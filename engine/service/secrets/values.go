@@ -3,7 +3,6 @@ package secrets
 import (
 	"context"
 	"errors"
-	"strconv"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -45,7 +44,7 @@ func (s *Service) readValue(ctx context.Context, c *usecase.Call, r *audit.Recor
 		return Value{}, err
 	}
 	value, stored, err := s.findVersion(tenant, ref, number)
-	r.KeyID = auditVersion(value.Number)
+	r.KeyID = audit.SecretKeyID(value.Number)
 	if errors.Is(err, ErrNoSecret) {
 		attributeMiss(r, tenant, ref, number)
 	}
@@ -91,14 +90,6 @@ func (s *Service) recheckRead(ctx context.Context, c *usecase.Call, ref Ref, rea
 		return Value{}, ErrNoSecret
 	}
 	return value, err
-}
-
-// auditVersion returns the version number as it appears in the key ID of an audit record.
-func auditVersion(number uint32) string {
-	if number == 0 {
-		return ""
-	}
-	return "v" + strconv.FormatUint(uint64(number), 10)
 }
 
 // findVersion returns a version that applications can read. With ErrUnreadable, it still returns the metadata.
@@ -195,7 +186,7 @@ func (s *Service) write(
 		if err := s.config.Encrypt(ctx, &v, data.Reveal()); err != nil {
 			return nil, err
 		}
-		written, r.KeyID, r.In = Value{Version: s.versionOf(v.Number, &v), Labels: record.Labels}, auditVersion(v.Number), v.Size
+		written, r.KeyID, r.In = Value{Version: s.versionOf(v.Number, &v), Labels: record.Labels}, audit.SecretKeyID(v.Number), v.Size
 		retention := tenant.SecretStore(ref.Store).RetentionOf(record)
 		written.ExpiresAt = retention.Expiry(v.CreatedAt)
 		put := command.PutSecret{Version: v, Replaces: record.Current(), Checked: cas != nil, SecretCreatedAt: record.CreatedAt}

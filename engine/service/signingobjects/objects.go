@@ -198,6 +198,9 @@ func (s *Service) SigningObjects(
 	if err == miss { //nolint:errorlint // identity, because errors.Is compares kinds
 		err = nil
 	}
+	if err == nil && part.After == "" {
+		err = s.noteMisses(c, &r, &f, list)
+	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
