@@ -957,8 +957,9 @@ func (c *Client) ImportKMIPObject(ctx context.Context, id string, req wire.Impor
 
 // DestroyKMIPObject destroys a KMIP object in any state.
 //
-// The object is unavailable immediately and is erased after the waiting period. The waiting period and approval
-// rule for key destruction apply.
+// The object is unavailable immediately. It is erased after the waiting period and, unless the request is forced,
+// 30 days without a use or an attempt; see erase_at. The waiting period and approval rule for key destruction
+// apply.
 //
 // It calls POST /api/v1/kmip/objects/{object}/destroy. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DestroyKMIPObject(ctx context.Context, id string, req wire.DestroyKMIPObjectRequest) (Changed[wire.KMIPObject], error) {
@@ -2408,8 +2409,9 @@ func (c *Client) CompromiseVersion(ctx context.Context, keyID string, reason str
 
 // DestroyVersion schedules the destruction of a key version.
 //
-// The version must be deactivated or compromised. It cannot be used during the waiting period, and cancel-destroy
-// cancels the destruction.
+// The version must be deactivated or compromised. It is blocked immediately, and is erased after the waiting period
+// and, unless the request is forced, 30 days without a use or an attempt; see destroy_at. Until then,
+// cancel-destroy cancels the destruction.
 //
 // It calls POST /api/v1/key-versions/{version}/destroy. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DestroyVersion(ctx context.Context, keyID string, req wire.DestroyRequest) (Changed[wire.DestroyResponse], error) {
