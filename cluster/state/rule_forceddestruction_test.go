@@ -58,7 +58,8 @@ func destructibles() map[string]destructible {
 			},
 			command.CancelLegacyDestruction{Tenant: tenant, Master: master},
 			func(t *TenantView) (keys.DestructionKind, int64) {
-				return t.LegacyMaster(master).DestructionKind(), t.LegacyMaster(master).DestroyAt
+				m := t.LegacyMasters()[0] // a restore may change its number
+				return m.DestructionKind(), m.DestroyAt
 			},
 		},
 		"secret": {
@@ -124,12 +125,14 @@ func TestRestoreKeepsTheForcedMark(t *testing.T) {
 			mustApply(t, db, statetest.NewTenant(forcingTenant))
 			beforeSetup := db.Snapshot()
 			mustApply(t, db, d.setup...)
-			older := takeBackup(t, db)
+			older, beforeDestruction := takeBackup(t, db), db.Snapshot()
 			mustApply(t, db, d.destroy(1000, true))
+			mustApply(t, beforeDestruction, command.StartHistory{History: 7, At: 150})
 
 			for from, restored := range map[string]*View{
-				"an older backup":  mustRestore(older, NewView(db, 60), 200),
-				"a backup with it": mustRestore(takeBackup(t, db), NewView(beforeSetup, 60), 200),
+				"an older backup":      mustRestore(older, NewView(db, 60), 200),
+				"the lost destruction": mustRestore(takeBackup(t, db), NewView(beforeDestruction, 60), 200),
+				"the lost record":      mustRestore(takeBackup(t, db), NewView(beforeSetup, 60), 200),
 			} {
 				if kind, _ := d.read(restored.Tenant(forcingTenant)); kind != keys.ForcedDestruction {
 					t.Errorf("after restoring %s: got kind %d, want a forced destruction", from, kind)
