@@ -146,7 +146,10 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (n *fakeNode) record(r *http.Request, body []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if r.URL.Path != "/api/v1/overview" && r.URL.Path != "/api/v1/session" { // they only follow up on a command's own request
+
+	checksForGaps := r.URL.RequestURI() == "/api/v1/audit/usage?limit=1&days=30"
+	followsUp := r.URL.Path == "/api/v1/overview" || r.URL.Path == "/api/v1/session" || checksForGaps
+	if !followsUp {
 		n.last = r.Method + " " + r.URL.RequestURI() + " " + string(body)
 	}
 	n.count++
