@@ -114,5 +114,18 @@ func (s *Service) lookupRisks(ctx context.Context, c *usecase.Call, step lookupS
 	if !affected {
 		return nil
 	}
-	return s.base.VersionLookupRisks(view, v, step.moves)
+
+	kept := view.Tenant(step.tenant).Context(v.Context).Keeps(v)
+	alreadyFail := v.State == keys.Compromised || v.State == keys.Deactivated && !kept
+	redirected := step.moves || kept // lookups leave a kept version that is blocked
+	if alreadyFail && !redirected {
+		return nil
+	}
+
+	risks := s.base.VersionLookupRisks(view, v, step.moves)
+	if alreadyFail && len(risks) > 0 {
+		risks[0].SafeWay = "they already fail, because the version is " + v.State.String() +
+			"; prepare to recompute the stored values, and then force the request"
+	}
+	return risks
 }

@@ -278,6 +278,18 @@ func TestLookupsFailWhileTheirVersionIsOutOfService(t *testing.T) {
 	})
 }
 
+func TestGuardKnowsThatLookupsAlreadyFail(t *testing.T) {
+	t.Parallel()
+	forEachLookup(t, 9, func(t *testing.T, w lookupFixture) {
+		w.lookUp()
+		active := w.ActiveKey(lookupKey)
+		w.Check(w.VersionOperations(w.Owner)["compromise"](active))
+
+		testbed.WantError(t, w.rotate(w.Owner()), fault.Conflict, "they already fail, because the version is compromised")
+		w.Check(testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), active, "exposed", nil)))
+	})
+}
+
 func TestDefaultScheduleAwaitsVersion9(t *testing.T) {
 	t.Parallel()
 	forEachLookup(t, 8, func(t *testing.T, w lookupFixture) {
