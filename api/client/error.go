@@ -47,7 +47,8 @@ type Error struct {
 	Fields    []wire.ProblemField
 	// NextStep is the part of Detail that suggests a fix, if any.
 	NextStep string
-	// Reason states why a signed credential was rejected, such as "wrong-audience". It is otherwise empty.
+	// Reason states why a signed credential was rejected, such as "wrong-audience". It is wire.ReasonLossRisk for a
+	// request that could lose data, and otherwise empty.
 	Reason string
 	// RetryAfter is the delay that the server requested before a retry, or 0.
 	RetryAfter time.Duration

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"cryptoserve/api/wire"
 )
@@ -37,7 +36,7 @@ func (c *Client) DescribeRequest(ctx context.Context, r *wire.ClusterRequest) er
 	return nil
 }
 
-// describeLostBackups adds the evidence that a forced retirement overrides.
+// describeLostBackups adds a retirement's preview, which has the evidence that forcing overrides.
 func (c *Client) describeLostBackups(ctx context.Context, r *wire.ClusterRequest) error {
 	plan, err := c.PlanAct(ctx, wire.ActRequest{Act: r.Act, Target: r.Resource})
 	if problem, ok := errors.AsType[*Error](err); ok { // the request can still be read and rejected
@@ -45,10 +44,6 @@ func (c *Client) describeLostBackups(ctx context.Context, r *wire.ClusterRequest
 		return nil
 	}
 
-	for _, effect := range plan.Effects {
-		if _, evidence, found := strings.Cut(effect, "data could be lost: "); found {
-			r.Details = append(r.Details, "overrides this evidence: "+strings.TrimSuffix(evidence, "."))
-		}
-	}
+	r.Details = append(r.Details, plan.Effects...)
 	return err
 }

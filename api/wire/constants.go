@@ -47,3 +47,6 @@ const (
 	// ServiceHeader is the base URL of the service name.
 	ServiceHeader = "Cluster-Service"
 )
+
+// ReasonLossRisk is the Problem.Reason of a request that was rejected because it could lose data.
+const ReasonLossRisk = "loss-risk"

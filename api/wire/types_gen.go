@@ -1804,10 +1804,10 @@ type Problem struct {
 	State     string         `json:"state"`
 	Retryable bool           `json:"retryable"`
 	Errors    []ProblemField `json:"errors,omitempty"`
-	// Why a workload's token, or a credential with a valid signature, was rejected. One of: unknown-issuer,
-	// wrong-audience, token-expired, token-not-yet-valid, unknown-key, bad-signature, invalid-token, no-binding,
-	// ambiguous-binding, issuer-unreachable, role-required, wrong-tenant, invalid-lifetime, invalid-certificate,
-	// revoked, application-disabled, tenant-disabled.
+	// Why a workload's token, or a credential with a valid signature, was rejected. For a conflict, loss-risk means
+	// that the request could lose data. One of: unknown-issuer, wrong-audience, token-expired, token-not-yet-valid,
+	// unknown-key, bad-signature, invalid-token, no-binding, ambiguous-binding, issuer-unreachable, role-required,
+	// wrong-tenant, invalid-lifetime, invalid-certificate, revoked, application-disabled, tenant-disabled, loss-risk.
 	Reason string `json:"reason,omitempty"`
 	// The part of detail that suggests a fix, if any.
 	NextStep string `json:"next_step,omitempty"`

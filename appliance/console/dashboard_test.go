@@ -196,14 +196,3 @@ func TestOnlyApplicableActionsAreOffered(t *testing.T) {
 	check("single node", nodeActions(c, &c.Members[0]), "seal-node")
 	check("after a recovery", clusterActions(c), "invite-node", "contain-recovery", "seal-all", "shutdown")
 }
-
-func TestWaitingTasksAreCountedWithoutTheBacklog(t *testing.T) {
-	if got := waitingTaskSections("Healthy."); got != nil {
-		t.Errorf("got %+v, want no section", got)
-	}
-
-	got := waitingTaskSections("Healthy. Tasks that wait to prevent a loss: 2; 'cryptoserve cluster status' says why.")
-	if len(got) != 1 || got[0].Text[0] != "Tasks that wait to prevent a loss: 2. An operator's dashboard says why." {
-		t.Errorf("got %+v, want the count", got)
-	}
-}

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"cryptoserve/api/client"
@@ -157,25 +156,11 @@ func overviewPage(v *request) (*page, error) {
 	if cluster != nil {
 		p.Sections = append(p.Sections, backlogSections(cluster.Backlog)...)
 		p.Sections = append(p.Sections, clusterActivitySection(cluster, now), section{Title: "Nodes", Table: membersTable(cluster)})
-	} else {
-		p.Sections = append(p.Sections, waitingTaskSections(o.Summary)...)
 	}
 	if v.can(rbac.SearchAudit) {
 		p.Sections = append(p.Sections, missedChangesSection(v)...)
 	}
 	return p, nil
-}
-
-// waitingTaskSections gives users who cannot read the backlog the status summary's count of waiting tasks.
-func waitingTaskSections(summary string) []section {
-	const label = "Tasks that wait to prevent a loss: "
-	_, rest, found := strings.Cut(summary, label)
-	if !found {
-		return nil
-	}
-
-	count, _, _ := strings.Cut(rest, ";")
-	return []section{{Title: "Background work", Text: []string{label + count + ". An operator's dashboard says why."}}}
 }
 
 // backlogSections shows the progress of background work, if any is pending.

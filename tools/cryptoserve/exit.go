@@ -15,6 +15,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
 	"cryptoserve/api/manifest"
+	"cryptoserve/api/wire"
 	"cryptoserve/appliance/cmd/cmdutil"
 	"cryptoserve/engine/sys/userfile"
 )
@@ -157,7 +158,7 @@ func hintFor(err error) string {
 		}
 		return "see 'cryptoserve --help'"
 	case errors.As(err, &problem):
-		if problem.Reason != "" || isLossRisk(err) {
+		if problem.Reason != "" {
 			return "" // the detail already names the fix
 		}
 		return cmp.Or(problemHints[problem.Code], routeHints[problem.Code])
@@ -175,7 +176,8 @@ func hintFor(err error) string {
 
 // isLossRisk reports whether err comes from the loss guard, whose detail gives the evidence and the safe way.
 func isLossRisk(err error) bool {
-	return errors.Is(err, client.ErrConflict) && strings.Contains(err.Error(), "because data could be lost: ")
+	problem, ok := errors.AsType[*client.Error](err)
+	return ok && problem.Reason == wire.ReasonLossRisk
 }
 
 // withConflictHint adds a hint to a conflict error. The hint names a sibling of cmd that shows the current state:

@@ -134,6 +134,9 @@ func Of(err error) wire.Problem {
 	if w, ok := errors.AsType[*usecase.CredentialError](err); ok {
 		p.Detail, p.Reason = w.Message, string(w.Reason)
 	}
+	if errors.Is(err, usecase.CauseLossRisk) {
+		p.Reason = wire.ReasonLossRisk
+	}
 	p.NextStep = NextStep(p.Detail)
 	return p
 }
