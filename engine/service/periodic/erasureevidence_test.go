@@ -2,6 +2,7 @@ package periodic_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"cryptoserve/engine/service/contexts"
 	"cryptoserve/engine/service/transit"
 	"cryptoserve/engine/usecase"
+	"cryptoserve/tools/dev/testenv"
 )
 
 func TestShortRetentionGivesTheRealDate(t *testing.T) {
@@ -136,7 +138,7 @@ func (w *erasures) preview(operation, target string) string {
 }
 
 func TestPreviewsShowTheResultingDate(t *testing.T) {
-	t.Parallel()
+	testenv.Sequential(t)
 	w := newErasures(t, 9)
 	w.Propose(command.ChangeSettings{Tenant: w.Tenant, Settings: entity.Settings{DestroyWait: week.Milliseconds(), Revision: 1}})
 
@@ -168,6 +170,14 @@ func TestPreviewsShowTheResultingDate(t *testing.T) {
 	}
 }
 
+// atEachProtocolInTurn is like atBothProtocols for tests that import a master key, whose HSM object they would share.
+func atEachProtocolInTurn(t *testing.T, test func(*testing.T, *erasures)) {
+	t.Helper()
+	for _, protocol := range []uint32{8, 9} {
+		t.Run(fmt.Sprint("protocol ", protocol), func(t *testing.T) { test(t, newErasures(t, protocol)) })
+	}
+}
+
 // importedKey imports a master key and uses it, in a tenant with the given waiting period.
 func (w *erasures) importedKey(t *testing.T, wait time.Duration) (destroy func(*usecase.Call) error, decrypt func() error, exists func() bool) {
 	t.Helper()
@@ -186,8 +196,8 @@ func (w *erasures) importedKey(t *testing.T, wait time.Duration) (destroy func(*
 }
 
 func TestForcedDestructionOfAnImportedKey(t *testing.T) {
-	t.Parallel()
-	atBothProtocols(t, func(t *testing.T, w *erasures) {
+	testenv.Sequential(t)
+	atEachProtocolInTurn(t, func(t *testing.T, w *erasures) {
 		destroy, _, exists := w.importedKey(t, week)
 		if err := destroy(w.Owner()); fault.CauseOf(err) != usecase.CauseLossRisk {
 			t.Errorf("got %v, want a loss risk", err)
@@ -212,8 +222,8 @@ func TestForcedDestructionOfAnImportedKey(t *testing.T) {
 }
 
 func TestImportedKeyWaitsForQuiet(t *testing.T) {
-	t.Parallel()
-	atBothProtocols(t, func(t *testing.T, w *erasures) {
+	testenv.Sequential(t)
+	atEachProtocolInTurn(t, func(t *testing.T, w *erasures) {
 		const wait = 3 * loss.QuietPeriod
 		destroy, decrypt, exists := w.importedKey(t, wait)
 		w.Advance(loss.QuietPeriod)
@@ -237,7 +247,7 @@ func TestImportedKeyWaitsForQuiet(t *testing.T) {
 }
 
 func TestImmediateErasureOfAnImportedKeyIsGuarded(t *testing.T) {
-	t.Parallel()
+	testenv.Sequential(t)
 	w := newErasures(t, 9)
 	destroy, decrypt, _ := w.importedKey(t, week)
 	risks := func() string { // of a command that only an old approval request can hold
