@@ -264,6 +264,8 @@ func (g *Guard) Adopt(peer Reading) {
 			g.state.lowerHighWater()
 		}
 	}
+
+	g.state.Jumps = g.state.Jumps.with(nil, g.advance()) // the new reference time may have undone one
 }
 
 // Save writes the Guard's state to Config.File. After a crash, the time between the last Save and the crash is treated

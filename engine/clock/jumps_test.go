@@ -50,4 +50,8 @@ func TestConfirmedJumpsReachPeersAndSurviveARestart(t *testing.T) {
 	wall = start // the jump was an error
 	check(peer.Confirm(peer.Read()))
 	wantEnd(peer, start.Add(-time.Minute), period)
+
+	confirming.AdoptJumps(peer.Read(), peer.Jumps())
+	confirming.Adopt(peer.Read())
+	wantEnd(confirming, start.Add(-time.Minute), period)
 }
