@@ -124,6 +124,10 @@ func deletedWithKey(tenant usecase.TenantView, v *keys.Version) bool {
 	}
 
 	for newest := range tenant.VersionsBelow(v.Context, v.KeyName, 0) {
+		if newest.ID == v.ID { // nothing shows whose date it has
+			return false
+		}
+
 		lag := time.Duration(newest.DestroyedAt-v.DestroyAt) * time.Millisecond
 		erasedOnThatDate := newest.State == keys.Destroyed && lag >= 0 && lag < time.Hour // its record has lost the date
 		return newest.DestroyAt == v.DestroyAt || erasedOnThatDate

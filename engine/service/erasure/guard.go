@@ -11,11 +11,13 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// A Check cannot know of an attempt after its query began. Both limits count from then.
+// A Check cannot know of an attempt after its query began.
 const (
-	// reuseCheckFor is how long further erasures may start with a check. It exceeds the time limit of the query.
-	reuseCheckFor = 30 * time.Second
-	// maxCheckAge is how long the loss guard accepts a check. It leaves a slow disk time for the erasure's audit record.
+	// minReuse is how long after its query further erasures may start with a check. After a slower query, they may start
+	// for as long as it took, so that queries take at most half of the time.
+	minReuse = 500 * time.Millisecond
+	// maxCheckAge is how long after the start of its query the loss guard accepts a check. It leaves a slow disk time for
+	// the erasure's audit record.
 	maxCheckAge = time.Minute
 )
 
@@ -26,19 +28,25 @@ var outdatedCheck = loss.Risks{{
 
 // Check holds the dates of a batch of records, so that their erasures need no query each.
 type Check struct {
-	Dates map[any]Date
-	began time.Time
+	Dates        map[any]Date
+	began, ended time.Time
 }
 
 // Check is like Dates, for a caller that is about to erase the records.
 func (s *Service) Check(ctx context.Context, tenant string, records []any) *Check {
 	began := s.base.Now()
-	return &Check{Dates: s.Dates(ctx, tenant, records), began: began}
+	dates := s.Dates(ctx, tenant, records)
+	return &Check{Dates: dates, began: began, ended: s.base.Now()}
 }
 
 // Covers reports whether a check has the record and is recent enough to start its erasure.
 func (s *Service) Covers(check *Check, record any) bool {
-	return check.has([]any{record}) && check.younger(reuseCheckFor, s.base.Now())
+	if !check.has([]any{record}) {
+		return false
+	}
+
+	took := check.ended.Sub(check.began)
+	return check.younger(took+max(minReuse, took), s.base.Now())
 }
 
 func (c *Check) has(records []any) bool {

@@ -180,7 +180,7 @@ func TestErasureRechecksAgingEvidence(t *testing.T) {
 	w.Store.AfterPropose = func(_ context.Context, c command.Command) {
 		if cmd, ok := c.(command.DestroyVersion); ok && cmd.Key == first {
 			w.attempt("payment-data", ciphertext)
-			w.Advance(time.Minute)
+			w.Advance(time.Second)
 		}
 	}
 	w.wantErased(loss.QuietPeriod+time.Second, first, true)

@@ -39,7 +39,7 @@ func TestShortRetentionGivesTheRealDate(t *testing.T) {
 	w.wantErased(time.Second, id, true)
 }
 
-func TestSlowCommitsShareAQuery(t *testing.T) {
+func TestErasuresShareASlowQuery(t *testing.T) {
 	t.Parallel()
 	w := newErasures(t, 9)
 	var last string
@@ -48,6 +48,7 @@ func TestSlowCommitsShareAQuery(t *testing.T) {
 	}
 
 	w.Store.AfterPropose = func(context.Context, command.Command) { w.Advance(time.Second) }
+	w.queryTime.Store(int64(25 * time.Second))
 	w.queries.Store(0)
 	w.wantErased(week, last, true)
 	if got := w.queries.Load(); got != 1 {
