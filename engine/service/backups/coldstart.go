@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
 )
@@ -43,6 +44,7 @@ func (s *Service) TargetCheck() *nodes.TargetCheck {
 	}
 
 	check := &nodes.TargetCheck{History: view.Past().Now.History, Complete: s.surveyor.readAll.Load()}
+	check.Pending = s.targetsPending()
 	for _, t := range s.BackupTargets() {
 		if _, read := s.surveyor.readTargets.Load(t.Name); !read {
 			check.Unread = append(check.Unread, t.Name)
@@ -80,23 +82,33 @@ func (s *Service) askPeers(ctx context.Context) (map[string]*nodes.TargetCheck, 
 	return reports, nil
 }
 
-// unreadOnPeers names the peers' targets that neither they nor this survey have read.
-func (s *Service) unreadOnPeers(reports map[string]*nodes.TargetCheck, covered *coverage) (unread []string) {
+// unreadOnPeers describes the peers' targets that neither they nor this survey have read.
+func (s *Service) unreadOnPeers(reports map[string]*nodes.TargetCheck, covered *coverage) (risks loss.Risks) {
 	for _, m := range s.peers() {
-		var targets []string
-		if report := reports[m.ID]; report != nil {
-			targets = report.Unread
-		} else {
-			targets = s.likelyTargets(m.ID)
-		}
-
+		targets, safeWay := s.unreadOnPeer(m.ID, reports[m.ID], covered)
 		for _, name := range targets {
 			if !covered.includes(m.ID, name) {
-				unread = append(unread, "target "+name+" of node "+nodes.MemberName(m, m.ID))
+				risks = append(risks, unreadRisk("target "+name+" of node "+nodes.MemberName(m, m.ID), safeWay))
 			}
 		}
 	}
-	return unread
+	return risks
+}
+
+// unreadOnPeer returns the targets that a peer may not have read. Only if it has sent no report is it assumed to share
+// this node's mounts, because a peer that is running reads its own.
+func (s *Service) unreadOnPeer(node string, report *nodes.TargetCheck, covered *coverage) (targets []string, safeWay string) {
+	switch {
+	case report == nil:
+		mountedHere := func(name string) bool { return slices.Contains(covered.mounted, name) }
+		return slices.DeleteFunc(s.likelyTargets(node), mountedHere), safeWayToReachNode
+	case report.Pending:
+		targets = slices.Concat(report.Unread, s.likelyTargets(node))
+		slices.Sort(targets)
+		return slices.Compact(targets), safeWayToReadTarget
+	default:
+		return report.Unread, safeWayToReadTarget
+	}
 }
 
 // likelyTargets returns the targets that a peer which does not report them may have written to.
@@ -117,7 +129,7 @@ func (s *Service) likelyTargets(node string) (names []string) {
 }
 
 // noteRead records what a survey has read. Call it after saving the findings, if the survey could read every backup.
-func (s *Service) noteRead(covered *coverage, awaited []string) {
+func (s *Service) noteRead(covered *coverage, awaited loss.Risks) {
 	for _, name := range covered.own {
 		s.surveyor.readTargets.Store(name, true)
 	}

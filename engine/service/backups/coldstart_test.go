@@ -2,10 +2,13 @@ package backups_test
 
 import (
 	"context"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"cryptoserve/engine"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/enginetest/testbed"
@@ -112,6 +115,9 @@ func TestInvariant16TargetOfAnotherNodeIsAwaited(t *testing.T) {
 			}
 
 			k.wantErasuresToWait("before the peer has read its target", true)
+			if risks := k.Engine.Backups.ErasureRisks().String(); strings.Contains(risks, "start that node") == running {
+				t.Errorf("got the advice %q with running = %t", risks, running)
+			}
 			if number := k.write(writer()); number <= lostNumber {
 				t.Errorf("got version %d, want one above the lost version %d", number, lostNumber)
 			}
@@ -122,6 +128,39 @@ func TestInvariant16TargetOfAnotherNodeIsAwaited(t *testing.T) {
 
 			k.Check(k.dismiss(lost))
 			k.wantErasuresToWait("after the dismissal", false)
+		})
+	}
+}
+
+func TestOwnMountCoversOnlyAPeerThatIsDown(t *testing.T) {
+	t.Parallel()
+	for _, state := range []string{"unmounted", "unopened", "down"} {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			k := newSite(t)
+			p := k.addPeer(command.LatestVersion())
+			p.start()
+			k.Check(testbed.Second(p.engine.Load().Backups.CreateBackup(t.Context(), k.OperatorCall(), "local")))
+			p.engine.Swap(nil).Close()
+
+			disk, err := backupfile.NewDirectory(t.TempDir())
+			k.Check(err)
+			disk.Track(filepath.Join(t.TempDir(), "absent"), "local") // it counts as mounted unless it is on the root device
+			mounted, err := disk.Mounted(t.Context())
+			k.Check(err)
+
+			k.share.down.Store(true)
+			if state == "unopened" {
+				p.config.Backups.Targets = nil
+				p.config.Backups.TargetsPending = func() bool { return true }
+			}
+			if state != "down" {
+				p.start()
+			}
+
+			k.config.Backups.Targets = []backups.BackupTarget{{Name: "local", Storage: disk}}
+			k.restart()
+			k.wantErasuresToWait("after reading the own directory", state != "down" || !mounted)
 		})
 	}
 }

@@ -1,11 +1,16 @@
 package backups
 
-import "slices"
+import (
+	"slices"
+
+	"cryptoserve/engine/backupfile"
+)
 
 // coverage says which places a survey has listed.
 type coverage struct {
-	// own names the listed targets of this node, and shared those of them that are not directories of its host.
-	own, shared []string
+	// own names the listed targets of this node, and shared those of them that are not directories. mounted names the
+	// directories on a separate file system, which other nodes may or may not share.
+	own, shared, mounted []string
 	// remote has the listed directories of other nodes.
 	remote []remoteDirectory
 
@@ -16,6 +21,9 @@ type coverage struct {
 	// elsewhere names the schedule's target if it was not among the targets.
 	elsewhere string
 }
+
+// unreachableDirectory is the entry of coverage.unread for a node that does not list its directory.
+const unreachableDirectory = "the directory of an unreachable node"
 
 type remoteDirectory struct{ node, name string }
 
@@ -30,8 +38,11 @@ func (c *coverage) add(t *BackupTarget, l listing, mountedTargets []string) {
 	}
 
 	c.own = append(c.own, t.Name)
-	if !l.onHost {
+	switch _, isDirectory := forReading(t.Storage).(*backupfile.Directory); {
+	case !isDirectory:
 		c.shared = append(c.shared, t.Name)
+	case !l.onHost:
+		c.mounted = append(c.mounted, t.Name)
 	}
 }
 

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"slices"
 	"time"
 
 	"cryptoserve/engine/access/loss"
@@ -72,7 +73,7 @@ func (s *Service) lastBackups(schedule *entity.BackupSchedule) (attempt, success
 // have canceled an erasure. Once the targets have been read after a cold start, an outage is no such risk.
 func (s *Service) ErasureRisks() (risks loss.Risks) {
 	if s.awaitsTargets() { // before the findings, which a survey saves first
-		risks = unreadRisks(s.surveyor.result.Load().awaited)
+		risks = s.surveyor.result.Load().awaitedRisks()
 	}
 
 	if len(s.findingsThrough(entity.HoldUnplaced)) > 0 {
@@ -84,20 +85,35 @@ func (s *Service) ErasureRisks() (risks loss.Risks) {
 	return risks
 }
 
-// unreadRisks describes an incomplete check of the targets.
-func unreadRisks(places []string) (risks loss.Risks) {
-	if len(places) == 0 {
-		return loss.Risks{{
-			Evidence: "the backup targets have not been read since this node started",
-			SafeWay:  "wait for the check of the backup targets",
-		}}
+const (
+	safeWayToReadTarget = "make the backup target readable, or remove it from backup.targets if it is lost"
+	safeWayToReachNode  = "start that node, or remove it with 'cryptoserve cluster remove NODE' if it is lost"
+)
+
+// awaitedRisks describes an incomplete check of the targets.
+func (v *survey) awaitedRisks() loss.Risks {
+	if len(v.awaited) > 0 {
+		return slices.Clone(v.awaited)
 	}
 
+	return loss.Risks{{
+		Evidence: "the backup targets have not been read since this node started",
+		SafeWay:  "wait for the check of the backup targets",
+	}}
+}
+
+// unreadRisks describes the places in coverage.unread.
+func unreadRisks(places []string) (risks loss.Risks) {
 	for _, place := range places {
-		risks = append(risks, loss.Risk{
-			Evidence: "the check for lost writes cannot read " + place,
-			SafeWay:  "make the backup target readable, or remove it from backup.targets if it is lost",
-		})
+		safeWay := safeWayToReadTarget
+		if place == unreachableDirectory {
+			safeWay = safeWayToReachNode
+		}
+		risks = append(risks, unreadRisk(place, safeWay))
 	}
 	return risks
+}
+
+func unreadRisk(place, safeWay string) loss.Risk {
+	return loss.Risk{Evidence: "the check for lost writes cannot read " + place, SafeWay: safeWay}
 }

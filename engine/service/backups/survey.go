@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
@@ -50,7 +51,7 @@ type survey struct {
 	names     map[string]map[entity.ClientName]bool // by held backup; absent until it has been read
 	covered   coverage
 	// awaited describes the places that kept the survey from setting surveyor.readAll.
-	awaited []string
+	awaited loss.Risks
 }
 
 // ended reports whether any survey has ended since the node started.
@@ -143,6 +144,11 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	ctx, cancel := deadline.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
+	remoteTargets := sync.OnceValue(func() []BackupTarget { return s.remoteTargets(ctx) })
+	if s.awaitsTargets() {
+		go remoteTargets() // concurrently with askPeers, so that a peer that hangs delays the survey only once
+	}
+
 	reports, err := s.askPeers(ctx)
 	if err != nil {
 		return err
@@ -151,7 +157,12 @@ func (s *Service) runSurvey(ctx context.Context) error {
 	before := s.review()
 	recovery := s.store.View().Recovery()
 	recovering := recovery != 0 && before.Checked != recovery
-	files, covered := s.listFiles(ctx, s.awaitsTargets() || recovering || len(before.Held) > 0)
+	var remote []BackupTarget
+	if s.awaitsTargets() || recovering || len(before.Held) > 0 {
+		remote = remoteTargets()
+	}
+
+	files, covered := s.listFiles(ctx, remote)
 	found, err := placer.place(ctx, files, before)
 	if err != nil {
 		return err
@@ -182,7 +193,7 @@ func (s *Service) runSurvey(ctx context.Context) error {
 		return err
 	}
 
-	awaited := slices.Concat(covered.unread, s.unreadOnPeers(reports, &covered))
+	awaited := slices.Concat(unreadRisks(covered.unread), s.unreadOnPeers(reports, &covered))
 	if !found.hasUnreadable() {
 		s.noteRead(&covered, awaited)
 	}
@@ -196,23 +207,20 @@ func (s *Service) targetsPending() bool {
 	return s.config.TargetsPending != nil && s.config.TargetsPending()
 }
 
-// listFiles returns the backups in this node's targets and, if withPeers is set, in the directories of other nodes.
-func (s *Service) listFiles(ctx context.Context, withPeers bool) (files []storedFile, covered coverage) {
+// listFiles returns the backups in this node's targets and in the given directories of other nodes.
+func (s *Service) listFiles(ctx context.Context, remote []BackupTarget) (files []storedFile, covered coverage) {
 	if s.targetsPending() {
 		covered.pending = true
 		covered.unread = append(covered.unread, "the targets in the cluster settings")
 	}
-	view, targets := s.store.View(), s.BackupTargets()
-	if withPeers {
-		targets = slices.Concat(targets, s.remoteTargets(ctx))
-	}
+	view, targets := s.store.View(), slices.Concat(s.BackupTargets(), remote)
 	schedule, perNode := s.activeSchedule(), false
 	scheduled := func(t BackupTarget) bool { return schedule != nil && t.Name == schedule.Target }
 	listings := s.listAll(ctx, targets)
 	for i, t := range targets {
 		if t.Problem != "" {
 			if perNode { // otherwise, that node's scheduled backups are in a shared target
-				covered.unread = append(covered.unread, "the directory of an unreachable node")
+				covered.unread = append(covered.unread, unreachableDirectory)
 			}
 			continue
 		}

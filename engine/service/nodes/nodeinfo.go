@@ -53,6 +53,8 @@ type TargetCheck struct {
 	Complete bool `json:"complete,omitempty"`
 	// Unread names the node's own targets that it has not read since it started.
 	Unread []string `json:"unread,omitempty"`
+	// Pending means that the node may have further targets, which it has not opened yet.
+	Pending bool `json:"pending,omitempty"`
 }
 
 // Process describes the running process of a node.
