@@ -56,7 +56,7 @@ func (s *Service) RetireMasterKey(
 	r.Resource = fmt.Sprint(generation)
 	var waiting error
 	var retirement command.RetireMasterKey
-	var approved *entity.Consent
+	var previous *entity.Consent // the overrides of the request that this call approves or replaces
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *entity.User) (command.Command, error) {
 		waiting = nil
 		if !in.Abandon || !s.isLost(generation) { // a restore skips the keys under an abandoned generation too
@@ -104,26 +104,28 @@ func (s *Service) RetireMasterKey(
 					earlier.Name, m.Abandon))
 			case m.Abandon != in.Abandon:
 				next += fmt.Sprintf(" This replaces the request by %s (abandon: %t).", earlier.Name, m.Abandon)
+			case !in.Abandon && RequestedRetirement(view, m) != in:
+				next += fmt.Sprintf(" This replaces the request by %s, which had other options.", earlier.Name)
 			default:
 				expiry := m.RetireAskedAt + entity.RetireRequestLifetime
 				return nil, nodes.RepeatedRequestError(p, by, "retiring a master key", expiry)
 			}
 			waiting = nodes.SecondApproverError(p, by, "retiring a master key", next)
 		}
-		_, approved = requestedRetirement(view, m)
+		_, previous = requestedRetirement(view, m)
 		retirement = command.RetireMasterKey{Generation: generation, By: by.ID, At: at, Abandon: in.Abandon}
 		return retirement, nil
 	})
 	if err != nil {
 		return nil, err
 	}
+
+	if previous != nil { // it would count toward its operator's limit of pending requests until it expires
+		drop := command.SetConsent{Request: previous.Request, By: retirement.By, At: retirement.At, Reject: true}
+		_, _ = s.store.Propose(ctx, drop)
+	}
 	if waiting != nil {
 		return nil, cmp.Or(s.recordOverrides(ctx, c, r.Resource, retirement, in), waiting)
-	}
-
-	if approved != nil { // it would count toward its operator's limit of pending requests until it expires
-		drop := command.SetConsent{Request: approved.Request, By: retirement.By, At: retirement.At, Reject: true}
-		_, _ = s.store.Propose(ctx, drop)
 	}
 	return s.retirementReport(ctx, generation), nil
 }

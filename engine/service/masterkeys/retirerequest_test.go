@@ -97,3 +97,34 @@ func TestLosingBackupsIsPartOfTheRetirementRequest(t *testing.T) {
 		t.Errorf("the consents %+v remain", consents)
 	}
 }
+
+func TestRequesterChangesTheOverridesOfARetirement(t *testing.T) {
+	t.Parallel()
+	r := newRotationFixture(t)
+	r.rotate(masterkeys.RotationSpec{}, 2)
+	r.rotate(masterkeys.RotationSpec{}, 3)
+	r.must(r.Engine.MasterKeys.ReportDiskSealed(t.Context(), 3))
+
+	ann := r.Account(r.Tenant, "ann", entity.Owner, entity.Operator)
+	bob := r.Account(r.Tenant, "bob", entity.Owner, entity.Operator)
+	_, err := r.Engine.Membership.ChangeDualControl(t.Context(), r.SignedIn(ann), "enable", []string{ann.ID, bob.ID}, "")
+	r.must(err)
+
+	r.SkipAhead(time.Hour)
+	r.Propose(command.RetireMasterKey{Generation: 2, By: ann.ID, At: r.Now().UnixMilli()})
+
+	for _, spec := range []masterkeys.RetirementSpec{
+		{LoseBackups: true}, {LoseBackups: true, DeleteInherited: true}, {LoseBackups: true},
+	} {
+		r.Operator = r.SignedIn(ann)
+		testbed.WantError(t, r.retire(2, spec), fault.Forbidden, "replaces the request")
+
+		list, err := r.Engine.Confirmation.ClusterRequests(t.Context(), r.SignedIn(bob))
+		if err != nil || len(list) != 1 || !list[0].LoseBackups || list[0].DeleteInherited != spec.DeleteInherited {
+			t.Fatalf("got %+v, %v, want one request with %+v", list, err, spec)
+		}
+		if consents := r.Store.Node.View().Cluster().Consents; len(consents) != 1 {
+			t.Errorf("got the consents %+v, want only the latest", consents)
+		}
+	}
+}
