@@ -78,52 +78,75 @@ func CreatedUnder(masters []*entity.MasterKey, v *keys.Version, now int64) uint3
 // StoppingVersions names the key versions that stop signing if a master key is rotated together with its keys. The
 // tenant is an ID or a name, or empty for the cluster's master key.
 func (b *Base) StoppingVersions(c *Call, tenant string) []string {
-	return b.rotatingNames(c, tenant, func(records TenantView, v *keys.Version) bool {
-		k := records.NamedKey(v.KeyName)
-		return k != nil && k.Purpose == keys.PurposeSign && !v.CertifiedIn(records)
-	})
+	view := b.Store.View()
+	rotates := b.rotationFilter(view, tenant)
+
+	var list []*keys.Version
+	for _, t := range view.Tenants() {
+		records := view.Tenant(t.ID)
+		for _, v := range activeSigningVersions(records) {
+			if rotates(v) && !v.CertifiedIn(records) {
+				list = append(list, v)
+			}
+		}
+	}
+	return b.versionNames(c, view, tenant, list)
+}
+
+// activeSigningVersions joins two scans, which is several times faster than reading each key's version by its ID.
+func activeSigningVersions(tenant TenantView) []*keys.Version {
+	versions := tenant.Versions()
+	active := make(map[string]bool, len(versions))
+	for k := range tenant.NamedKeysIn(entity.Span{}) {
+		if k.Purpose == keys.PurposeSign {
+			active[k.ActiveKey] = true
+		}
+	}
+	return slices.DeleteFunc(versions, func(v *keys.Version) bool { return !active[v.ID] })
 }
 
 // LookupRisks returns a risk for each key that serves lookups and that a rotation of a master key with its keys replaces.
 // The tenant is as for StoppingVersions.
 func (b *Base) LookupRisks(c *Call, tenant string) (risks loss.Risks) {
 	view := b.Store.View()
-	for _, active := range b.rotatingVersions(view, tenant) {
-		v := LookupVersionOf(view.Tenant(active.Tenant), active.Context, active.KeyName)
-		if !b.servesLookups(view, v) {
-			continue
-		}
+	rotates := b.rotationFilter(view, tenant)
+	since := b.lookupPeriodStart()
 
+	check := func(active, v *keys.Version) {
+		if !rotates(active) || !LookupsSince(view, v, since) {
+			return
+		}
 		for _, name := range b.versionNames(c, view, tenant, []*keys.Version{v}) {
 			risks = append(risks, b.movedLookups(view, v, name))
+		}
+	}
+
+	for _, t := range view.Tenants() {
+		records := view.Tenant(t.ID)
+		for context := range records.ContextsIn(entity.Span{}) {
+			check(records.Version(context.ActiveKey), context.LookupVersion(records))
+		}
+
+		for k := range records.NamedKeysIn(entity.Span{}) {
+			if k.Purpose == keys.PurposeMAC || records.Usage(k.ActiveKey) != nil { // see mayComputeLookups
+				active := records.Version(k.ActiveKey)
+				check(active, active)
+			}
 		}
 	}
 	return risks
 }
 
-// rotatingNames names the selected versions among rotatingVersions.
-func (b *Base) rotatingNames(c *Call, tenant string, selected func(TenantView, *keys.Version) bool) []string {
-	view := b.Store.View()
-	list := slices.DeleteFunc(b.rotatingVersions(view, tenant), func(v *keys.Version) bool {
-		return !selected(view.Tenant(v.Tenant), v)
-	})
-	return b.versionNames(c, view, tenant, list)
-}
-
-// rotatingVersions returns the active versions that a rotation of a master key with its keys replaces.
-func (b *Base) rotatingVersions(view View, tenant string) (list []*keys.Version) {
+// rotationFilter returns a function that reports whether a rotation of a master key with its keys replaces an active
+// version, which may be nil.
+func (b *Base) rotationFilter(view View, tenant string) func(*keys.Version) bool {
 	if found := FindTenant(view, tenant); tenant != "" && found != nil {
 		tenant = found.ID
 	}
 
 	masters := view.MasterKeys()
 	now := b.Now().UnixMilli()
-	for _, t := range view.Tenants() {
-		for v := range activeVersions(view.Tenant(t.ID)) {
-			if followsMasterKey(v) && inScope(masters, tenant, v, CreatedUnder(masters, v, now)) {
-				list = append(list, v)
-			}
-		}
+	return func(v *keys.Version) bool {
+		return followsMasterKey(v) && inScope(masters, tenant, v, CreatedUnder(masters, v, now))
 	}
-	return list
 }

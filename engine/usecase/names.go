@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
@@ -65,13 +66,18 @@ func (b *Base) VersionNames(c *Call, view View, versions []*keys.Version) []stri
 }
 
 func (b *Base) versionNames(c *Call, view View, tenant string, versions []*keys.Version) (names []string) {
-	visible := b.NameFilter(c)
+	filter := b.NameFilter(c)
+	visible := map[string]bool{} // by tenant
 	only := FindTenant(view, tenant)
 	for _, v := range versions {
+		if _, known := visible[v.Tenant]; !known {
+			visible[v.Tenant] = filter(v.Tenant)
+		}
+
 		switch {
 		case tenant != "" && (only == nil || only.ID != v.Tenant):
-		case visible(v.Tenant):
-			name := fmt.Sprintf("%s v%d (%s)", cmp.Or(v.KeyName, v.Context), v.Number, v.ID)
+		case visible[v.Tenant]:
+			name := cmp.Or(v.KeyName, v.Context) + " v" + strconv.FormatUint(uint64(v.Number), 10) + " (" + v.ID + ")"
 			if v.Objects != nil && v.Objects.Private.Label != "" {
 				name += fmt.Sprintf(" labeled %q", v.Objects.Private.Label)
 			}
