@@ -213,7 +213,8 @@ func (s *Service) listFiles(ctx context.Context, remote []BackupTarget) (files [
 		covered.pending = true
 		covered.unread = append(covered.unread, "the targets in the cluster settings")
 	}
-	view, targets := s.store.View(), slices.Concat(s.BackupTargets(), remote)
+	view := s.store.View()
+	targets := slices.Concat(s.BackupTargets(), remote)
 	schedule, perNode := s.activeSchedule(), false
 	scheduled := func(t BackupTarget) bool { return schedule != nil && t.Name == schedule.Target }
 	listings := s.listAll(ctx, targets)
