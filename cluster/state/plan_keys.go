@@ -213,7 +213,7 @@ func takeContext(p *planner, current, next, backup *entity.Context) bool {
 	if next.Transit != nil {
 		t := editTransitKey(next)
 		t.Deleted = t.Deleted && !p.keepsVersionOf(next)
-		t.MinEncryption = min(t.MinEncryption, p.activeNumber(next))
+		t.MinEncryption = min(t.MinEncryption, p.highestMinEncryption(next, backup))
 
 		here := ownNamedKey(p.txn, current)
 		there := ownNamedKey(p.backup.txn, backup)
@@ -259,13 +259,8 @@ func mergeContext(p *planner, current, backup *entity.Context, o order) {
 	if o.lostChanges() || rotates {
 		p.raiseMinimum(contextNumbers(&next), contextNumbers(backup))
 		if next.Transit != nil && backup.Transit != nil {
-			needed := p.activeNumber(&next) // it must still encrypt
-			if kept := p.keptOnlyHere(contextNumbers(&next), contextNumbers(backup)); kept != nil {
-				needed = kept.Number
-			}
-
 			t := editTransitKey(&next)
-			t.MinEncryption = max(t.MinEncryption, min(backup.Transit.MinEncryption, needed))
+			t.MinEncryption = max(t.MinEncryption, min(backup.Transit.MinEncryption, p.highestMinEncryption(&next, backup)))
 		}
 	}
 

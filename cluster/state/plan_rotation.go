@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -82,10 +81,8 @@ func (p *planner) rotation(table string, current any, here, there keyNumbers, o 
 
 	then := backup.Version(active.ID)
 	withdrawnHere := !active.Allows(keys.Protect, false) && !p.backup.sawChange(active.Stamps.Last())
-	context, _ := current.(*entity.Context) // "here" may already have the backup's minimum version
-	kept := context.KeptVersion(tenant)
-	movesLookups := cmp.Or(kept, active).ID != there.lookupVersion(backup)
-	breaksLookups := movesLookups && (kept != nil || p.mayHaveLookups(active))
+	movesLookups := here.lookupVersion() != there.lookupVersion()
+	breaksLookups := movesLookups && (*here.lookup != "" || p.mayHaveLookups(active))
 	needsChoice := !o.lostChanges() || then == nil || withdrawnHere || breaksLookups
 	if needsChoice && !p.chooseRotation(tablesByName[table], current, active, later) {
 		return nil
@@ -235,10 +232,18 @@ func (p *planner) raiseMinimum(here, there keyNumbers) {
 // to it. Otherwise it returns nil.
 func (p *planner) keptOnlyHere(here, there keyNumbers) *keys.Version {
 	kept := p.versionAfter(here.tenant, *here.lookup)
-	if !here.context.UsesKept(kept) || kept.ID == cmp.Or(*there.lookup, *there.active) {
+	if kept == nil || kept.ID == there.lookupVersion() {
 		return nil
 	}
 	return kept
+}
+
+// highestMinEncryption returns how far a restore may raise the minimum encryption version of a transit key.
+func (p *planner) highestMinEncryption(next, backup *entity.Context) uint32 {
+	if kept := p.keptOnlyHere(contextNumbers(next), contextNumbers(backup)); kept != nil {
+		return kept.Number
+	}
+	return p.activeNumber(next) // it must still encrypt
 }
 
 // versionAfter returns a version that the cluster has or the current step adds.
@@ -253,7 +258,11 @@ func (p *planner) versionAfter(tenant, id string) *keys.Version {
 // rotation.
 func (p *planner) takeNumbers(table string, current any, here, next, there keyNumbers) []write {
 	*next.active = *here.active
-	*next.lookup = *here.lookup
+	lostRelease := *here.active == *there.active && *there.lookup == "" // see releaseIfRetired
+	if !lostRelease {
+		*next.lookup = *here.lookup
+	}
+
 	p.raiseNumbers(next.newest, next.reserved, *there.newest, *there.reserved)
 
 	writes := p.rotation(table, current, next, there, backupNewer)

@@ -339,7 +339,7 @@ func rotateContext(txn *memdb.Txn, c command.RotateContext) command.Outcome {
 
 	next.LookupKey = ""
 	if c.KeepLookups {
-		next.LookupKey = contextNumbers(ctx).lookupVersion((&View{txn: txn}).Tenant(ctx.Tenant))
+		next.LookupKey = ctx.LookupVersion()
 	}
 
 	deactivate(txn, ctx.ActiveKey, v.CreatedAt)

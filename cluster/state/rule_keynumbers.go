@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
@@ -28,16 +30,10 @@ type keyNumbers struct {
 	tenant                           string
 	active, lookup                   *string // lookup is entity.Context.LookupKey; named keys have none
 	newest, reserved, minimum, floor *uint32
-	context                          *entity.Context // nil for a named key
 }
 
 // lookupVersion returns the ID of the version that serves the key's lookups.
-func (n keyNumbers) lookupVersion(tenant entity.VersionsByID) string {
-	if kept := n.context.KeptVersion(tenant); kept != nil {
-		return kept.ID
-	}
-	return *n.active
-}
+func (n keyNumbers) lookupVersion() string { return cmp.Or(*n.lookup, *n.active) }
 
 func (n keyNumbers) lowestMinimum() uint32 { return keys.LowestMinimum(*n.minimum, *n.floor) }
 
@@ -49,9 +45,9 @@ func (n keyNumbers) raiseFloor(minimum uint32) {
 }
 
 func contextNumbers(c *entity.Context) keyNumbers {
-	return keyNumbers{c.Tenant, &c.ActiveKey, &c.LookupKey, &c.Versions, &c.Reserved, &c.MinimumVersion, &c.MinimumFloor, c}
+	return keyNumbers{c.Tenant, &c.ActiveKey, &c.LookupKey, &c.Versions, &c.Reserved, &c.MinimumVersion, &c.MinimumFloor}
 }
 
 func namedKeyNumbers(o *keys.NamedKey) keyNumbers {
-	return keyNumbers{o.Tenant, &o.ActiveKey, new(string), &o.Versions, &o.Reserved, &o.MinimumVersion, &o.MinimumFloor, nil}
+	return keyNumbers{o.Tenant, &o.ActiveKey, new(string), &o.Versions, &o.Reserved, &o.MinimumVersion, &o.MinimumFloor}
 }

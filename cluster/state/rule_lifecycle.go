@@ -101,7 +101,9 @@ func scheduleDestruction(txn *memdb.Txn, c command.ScheduleDestruction) command.
 		undeletePrivateKey(txn, &next)
 	}
 
+	kept := keptInService(txn, contextOfVersion(txn, v))
 	put(txn, tableVersions, &next)
+	releaseIfRetired(txn, kept)
 	return accepted
 }
 
@@ -145,10 +147,13 @@ func setMinimumVersion(txn *memdb.Txn, c command.SetMinimumVersion) command.Outc
 		return rejection(fault.Conflict, "the context has no such version")
 	}
 
-	return replace(txn, tableContexts, before, func(n *entity.Context) {
+	kept := keptInService(txn, before)
+	replace(txn, tableContexts, before, func(n *entity.Context) {
 		n.MinimumVersion = c.Minimum
 		n.MinimumFloor = 0
 	})
+	releaseIfRetired(txn, kept)
+	return accepted
 }
 
 func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {

@@ -14,7 +14,34 @@ func contextOfVersion(txn *memdb.Txn, v *keys.Version) *entity.Context {
 // keptConvergent reports whether v is a replaced version that still computes its context's convergent ciphertexts.
 func keptConvergent(txn *memdb.Txn, v *keys.Version) bool {
 	c := contextOfVersion(txn, v)
-	return v.TransitFormat && c.Convergent() && c.UsesKept(v)
+	return v.TransitFormat && c.Convergent() && c.Keeps(v) && !c.HasRetired(v)
+}
+
+// keptInService returns the kept version of c, which may be nil, unless there is none or it is retired.
+func keptInService(txn *memdb.Txn, c *entity.Context) *keys.Version {
+	if c == nil || c.LookupKey == "" {
+		return nil
+	}
+
+	kept := versionOf(txn, c.Tenant, c.LookupKey)
+	if kept == nil || c.HasRetired(kept) {
+		return nil
+	}
+	return kept
+}
+
+// releaseIfRetired moves lookups to the active version if a command has just retired their kept version. "kept" is the
+// result of keptInService before the command's writes, so a version that a restore retired stays kept, and its lookups
+// fail. Only commands that the loss guard checks for lookups may call it.
+func releaseIfRetired(txn *memdb.Txn, kept *keys.Version) {
+	if kept == nil {
+		return
+	}
+
+	c := contextOfVersion(txn, kept)
+	if keptInService(txn, c) == nil {
+		replace(txn, tableContexts, c, func(n *entity.Context) { n.LookupKey = "" })
+	}
 }
 
 // alignLookups prepares two usage records of a version for merging. If only one of them tracks lookups, the result would

@@ -328,7 +328,10 @@ func configureTransitKey(txn *memdb.Txn, c command.ConfigureTransitKey) command.
 		ctx.Revision++ // a concurrent ChangeContext must not undo this change
 	}
 
+	kept := keptInService(txn, before)
 	put(txn, tableContexts, &ctx)
+	releaseIfRetired(txn, kept)
+
 	if c.KeyName != "" {
 		put(txn, tableNamedKeys, &o)
 	}

@@ -22,9 +22,12 @@ func updateImportedKey(txn *memdb.Txn, ctx *entity.Context, c command.AddTransit
 		ctx = first[entity.Context](txn, tableContexts, indexID, c.Tenant, c.Name)
 	}
 
-	return replace(txn, tableContexts, ctx, func(n *entity.Context) {
+	kept := keptInService(txn, ctx)
+	replace(txn, tableContexts, ctx, func(n *entity.Context) {
 		t := editTransitKey(n)
 		t.MinEncryption = update.MinEncryption
 		t.Origin = update.Origin
 	})
+	releaseIfRetired(txn, kept)
+	return accepted
 }

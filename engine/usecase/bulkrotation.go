@@ -124,7 +124,7 @@ func (b *Base) LookupRisks(c *Call, tenant string) (risks loss.Risks) {
 	for _, t := range view.Tenants() {
 		records := view.Tenant(t.ID)
 		for context := range records.ContextsIn(entity.Span{}) {
-			check(records.Version(context.ActiveKey), context.LookupVersion(records))
+			check(records.Version(context.ActiveKey), records.Version(context.LookupVersion()))
 		}
 
 		for k := range records.NamedKeysIn(entity.Span{}) {

@@ -28,7 +28,7 @@ func LookupVersionOf(tenant TenantView, context, keyName string) *keys.Version {
 		return tenant.Version(k.ActiveKey)
 	}
 	if c := tenant.Context(context); c != nil && keyName == "" {
-		return c.LookupVersion(tenant)
+		return tenant.Version(c.LookupVersion())
 	}
 	return nil
 }
@@ -83,7 +83,11 @@ func (b *Base) servesLookups(view View, v *keys.Version) bool {
 	return LookupsSince(view, v, b.lookupPeriodStart())
 }
 
-func (b *Base) lookupPeriodStart() time.Time { return b.Clock().Earliest().Add(-loss.QuietPeriod) }
+// lookupPeriodStart returns the start of the quiet period, toward which confirmed clock jumps and outages do not count.
+func (b *Base) lookupPeriodStart() time.Time {
+	now := b.Clock().Earliest()
+	return b.Guard.Jumps().Before(now, loss.QuietPeriod)
+}
 
 func (b *Base) movedLookups(view View, v *keys.Version, name string) loss.Risk {
 	return loss.Risk{

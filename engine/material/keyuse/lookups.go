@@ -7,18 +7,20 @@ import (
 	"cryptoserve/engine/record/keys"
 )
 
-// versionForLookups returns the version that computes MACs and convergent ciphertexts for a request that names none.
+// versionForLookups returns the version that computes MACs and convergent ciphertexts for a request that names none. If
+// a kept version is unusable, the request fails, because the active version's results would silently miss every row.
 func (p *Plan) versionForLookups() (*keys.Version, error) {
-	kept := p.Context.KeptVersion(p.Tenant)
-	if p.NamedKey != nil || kept == nil {
+	id := p.Context.LookupKey
+	if p.NamedKey != nil || id == "" {
 		return p.ActiveVersion()
 	}
 
-	if !p.mayLookUp(kept) {
-		return nil, fault.New(fault.KeyState, "engine.key", "the key version that serves lookups is suspended or "+
-			"compromised; resume it, or rotate the key to move the lookups to a new version").ForKey(kept.ID)
+	v := p.Tenant.Version(id)
+	if v == nil || !p.mayLookUp(v) {
+		return nil, fault.New(fault.KeyState, "engine.key", "the key version that serves lookups is not usable; check its "+
+			"state and the key's minimum version, or rotate the key to move the lookups to a new version").ForKey(id)
 	}
-	return kept, nil
+	return v, nil
 }
 
 func (p *Plan) mayLookUp(v *keys.Version) bool {

@@ -81,7 +81,7 @@ type Context struct {
 	FormerName string `cbor:"27,keyasint,omitempty" since:"5"`
 	// EarlierKeysExpire is when the last message key expires that was issued before ClientKeySeconds was lowered.
 	EarlierKeysExpire int64 `cbor:"28,keyasint,omitempty" since:"8"`
-	// LookupKey is the ID of the replaced version that the last rotation kept for lookups, or empty; see KeptVersion.
+	// LookupKey is the ID of the replaced version that still serves lookups, or empty if the active version serves them.
 	LookupKey string `cbor:"29,keyasint,omitempty" since:"9"`
 	// ScheduleSet means that a user set RotationDays although Layers supplies a default; see HasDefaultSchedule.
 	ScheduleSet bool `cbor:"30,keyasint,omitempty" since:"9"`

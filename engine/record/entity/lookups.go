@@ -1,6 +1,8 @@
 package entity
 
 import (
+	"cmp"
+
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/keys"
 )
@@ -13,44 +15,16 @@ type LookupRecords interface {
 	Usage(keyID string) *keys.Usage
 }
 
-// VersionsByID finds a tenant's key versions.
-type VersionsByID interface {
-	Version(id string) *keys.Version
-}
+// LookupVersion returns the ID of the version that serves the lookups of the context's own key.
+func (c *Context) LookupVersion() string { return cmp.Or(c.LookupKey, c.ActiveKey) }
 
 // Keeps reports whether a rotation has kept v for the context's lookups. Both may be nil.
 func (c *Context) Keeps(v *keys.Version) bool { return c != nil && v != nil && c.LookupKey == v.ID }
 
-// UsesKept reports whether v is kept and has not been retired, by a minimum version or a destruction. A suspended or
-// compromised version is not retired: its lookups fail, because another version's results would silently miss every row.
-func (c *Context) UsesKept(v *keys.Version) bool {
-	if !c.Keeps(v) {
-		return false
-	}
-
+// HasRetired reports whether a minimum or a destruction keeps a version of the context's own key from serving lookups.
+func (c *Context) HasRetired(v *keys.Version) bool {
 	blocked := v.Number < c.MinimumVersion || c.Transit != nil && v.Number < c.Transit.MinEncryption
-	destroyed := v.DestroyAt != 0 || v.State == keys.Destroyed
-	return !blocked && !destroyed
-}
-
-// KeptVersion returns the replaced version that serves the lookups of the context's own key. It returns nil if the active
-// version serves them, or if c is nil.
-func (c *Context) KeptVersion(tenant VersionsByID) *keys.Version {
-	if c == nil || c.LookupKey == "" {
-		return nil
-	}
-	if v := tenant.Version(c.LookupKey); c.UsesKept(v) {
-		return v
-	}
-	return nil
-}
-
-// LookupVersion returns the version that serves the lookups of the context's own key.
-func (c *Context) LookupVersion(tenant VersionsByID) *keys.Version {
-	if kept := c.KeptVersion(tenant); kept != nil {
-		return kept
-	}
-	return tenant.Version(c.ActiveKey)
+	return blocked || v.DestroyAt != 0 || v.State == keys.Destroyed
 }
 
 // HasDefaultSchedule reports whether RotationDays may come from a data classification, and not from a user. Records from

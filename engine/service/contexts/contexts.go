@@ -29,7 +29,11 @@ type ContextInfo struct {
 
 func (s *Service) contextInfo(tenant usecase.TenantView, c *entity.Context) ContextInfo {
 	info := ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey), Blocked: s.blocked(c)}
-	if kept := c.KeptVersion(tenant); kept != nil {
+	if c.LookupKey == "" {
+		return info
+	}
+
+	if kept := tenant.Version(c.LookupKey); kept != nil {
 		info.LookupVersion = kept.Number
 	}
 	return info

@@ -4,16 +4,25 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
 // HasLookups reports whether an unattended rotation of a context must leave its lookups on their version.
 //
-// The quiet period counts back from when the rotation became due, so neither downtime nor a wait ages the evidence.
-func HasLookups(view usecase.View, c *entity.Context, now time.Time) bool {
+// The quiet period counts back from when the rotation became due and leaves out the jumps, so neither downtime nor a wait
+// ages the evidence.
+func HasLookups(view usecase.View, c *entity.Context, now time.Time, jumps clock.Jumps) bool {
 	tenant := view.Tenant(c.Tenant)
+	v := tenant.Version(c.LookupVersion())
+
+	unusable := v == nil || !v.Allows(keys.Process, false) || c.HasRetired(v)
+	if c.LookupKey != "" && unusable {
+		return true // its lookups fail, and so leave no evidence
+	}
 
 	due := now
 	period := keyref.TransitKey{Context: c}.RotationPeriod()
@@ -21,13 +30,13 @@ func HasLookups(view usecase.View, c *entity.Context, now time.Time) bool {
 		due = time.UnixMilli(min(active.CreatedAt+period.Milliseconds(), now.UnixMilli()))
 	}
 
-	return usecase.LookupsSince(view, c.LookupVersion(tenant), due.Add(-loss.QuietPeriod-usecase.LookupTimeLag))
+	return usecase.LookupsSince(view, v, jumps.Before(due, loss.QuietPeriod+usecase.LookupTimeLag))
 }
 
 // keepsLookups returns command.RotateContext.KeepLookups for a rotation by a default schedule or by count.
 func (s *Service) keepsLookups(c *entity.Context) bool {
 	view := s.store.View()
-	if !view.Cluster().Since9() || !HasLookups(view, c, s.base.Clock().Earliest()) {
+	if !view.Cluster().Since9() || !HasLookups(view, c, s.base.Clock().Earliest(), s.base.Guard.Jumps()) {
 		return false
 	}
 

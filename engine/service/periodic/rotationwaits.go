@@ -37,7 +37,8 @@ func (k *rotationCheck) awaitsBackup() bool {
 
 // awaitsUpgrade reports whether a context's rotation by age waits because it would change a lookup, and counts it.
 func (k *rotationCheck) awaitsUpgrade(c *entity.Context) bool {
-	waits := !k.keepsLookups && c.HasDefaultSchedule() && contexts.HasLookups(k.view, c, k.round.clock.Earliest())
+	waits := !k.keepsLookups && c.HasDefaultSchedule() &&
+		contexts.HasLookups(k.view, c, k.round.clock.Earliest(), k.round.service.base.Guard.Jumps())
 	if waits {
 		k.horizon.waiting[forUpgrade]++
 	}

@@ -1,18 +1,22 @@
 package transit_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
 
+	"cryptoserve/cluster/state"
 	"cryptoserve/engine"
 	"cryptoserve/engine/backupfile"
+	"cryptoserve/engine/clock"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/membership"
+	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/service/transit"
 )
 
@@ -63,35 +67,147 @@ func TestLateRotationKeepsLookups(t *testing.T) {
 	})
 }
 
-func TestLookupsLeaveARetiredVersion(t *testing.T) {
+func TestLookupsLeaveARetiredVersionPermanently(t *testing.T) {
 	t.Parallel()
-	forEachLookup(t, 9, func(t *testing.T, w lookupFixture) {
-		kept, _ := w.keepFirstVersion()
-		operations := w.VersionOperations(w.Owner)
-		minEncryption := func(number uint32) {
-			w.Propose(command.ConfigureTransitKey{Tenant: w.Tenant, Context: lookupKey, MinEncryption: &number})
-		}
+	for name, retire := range map[string]func(w lookupFixture, kept string) (undo func()){
+		"minimum": func(w lookupFixture, _ string) func() {
+			w.forceMinimum(2)
+			return func() { w.forceMinimum(0) }
+		},
+		"Vault minimum": func(w lookupFixture, _ string) func() {
+			w.Propose(command.ConfigureTransitKey{Tenant: w.Tenant, Context: lookupKey, Minimum: new(uint32(2))})
+			return func() { w.forceMinimum(0) }
+		},
+		"encryption minimum": func(w lookupFixture, _ string) func() {
+			w.Propose(w.minEncryption(2))
+			return func() { w.Propose(w.minEncryption(0)) }
+		},
+		"destruction": func(w lookupFixture, kept string) func() {
+			w.forceDestruction(kept)
+			return func() { w.Check(w.VersionOperations(w.Owner)["cancel"](kept)) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newLookupFixture(t, 9, false)
+			kept, _ := w.keepFirstVersion()
 
-		for _, step := range []struct{ retire, undo func() }{
-			{func() { w.forceMinimum(2) }, func() { w.forceMinimum(0) }},
-			{func() { minEncryption(2) }, func() { minEncryption(0) }},
-			{func() { w.forceDestruction(kept) }, func() { w.Check(operations["cancel"](kept)) }},
-		} {
-			step.retire()
-			w.want(2, 2)
+			undo := retire(w, kept)
 			w.wantComputed("vault:v2:")
 			testbed.WantError(t, w.rotate(w.Owner()), fault.Conflict, "version 2 of "+lookupKey+" "+lookupsText)
 
-			step.undo()
-			w.want(2, 1)
-			w.wantComputed("vault:v1:")
-		}
+			undo()
+			w.want(2, 2)
+			w.wantComputed("vault:v2:")
+		})
+	}
+}
 
-		w.forceMinimum(2)
-		w.pass(31)
-		w.forceMinimum(0)
-		w.want(3, 2)
+func (w lookupFixture) minEncryption(number uint32) command.Command {
+	return command.ConfigureTransitKey{Tenant: w.Tenant, Context: lookupKey, MinEncryption: &number}
+}
+
+func (w lookupFixture) lostRotation() command.Command {
+	w.T.Helper()
+	v, err := w.Engine.Contexts.NextVersion(w.T.Context(), w.Store.View().Tenant(w.Tenant).Context(lookupKey))
+	w.Check(err)
+	return command.RotateContext{Version: *v}
+}
+
+// newerBackup returns a backup with writes that the cluster has lost.
+func (w lookupFixture) newerBackup(lost ...command.Command) *state.Backup {
+	w.T.Helper()
+	b := w.ForkedBackup(lost...)
+	w.Propose(command.RenewHistory{History: 7}) // or the restore's own writes would reuse their stamps
+	return b
+}
+
+func (w lookupFixture) wantFailure(t *testing.T) {
+	t.Helper()
+	testbed.WantError(t, testbed.Second(w.compute(0)), fault.KeyState, lookupsText)
+}
+
+func TestInvariant16LostEncryptionMinimumMovesNoLookup(t *testing.T) {
+	t.Parallel()
+	forEachLookup(t, 9, func(_ *testing.T, w lookupFixture) {
+		w.keepFirstVersion()
+		lost := w.newerBackup(w.lostRotation(), w.minEncryption(3))
+
+		w.RestoreState(lost)
+		w.wantComputed("vault:v1:")
+
+		w.RestoreState(lost, entity.AllKeys)
+		w.wantComputed("vault:v3:")
 	})
+}
+
+func TestInvariant16LostDestructionMovesNoLookup(t *testing.T) {
+	t.Parallel()
+	forEachLookup(t, 9, func(t *testing.T, w lookupFixture) {
+		kept, _ := w.keepFirstVersion()
+		destruction := command.ScheduleDestruction{
+			Tenant: w.Tenant, Key: kept, At: w.Now().UnixMilli(), Wait: testbed.Year.Milliseconds(), Reason: "why",
+		}
+		w.RestoreState(w.newerBackup(w.lostRotation(), destruction))
+		w.wantFailure(t)
+
+		w.Propose(w.minEncryption(0)) // blocks nothing
+		w.pass(31)
+		w.pass(31)
+		w.wantFailure(t)
+
+		w.Check(w.VersionOperations(w.Owner)["cancel"](kept))
+		w.wantComputed("vault:v1:")
+	})
+}
+
+func TestLostRetirementOfAKeptVersionReturns(t *testing.T) {
+	t.Parallel()
+	w := newLookupFixture(t, 9, false)
+	w.keepFirstVersion()
+	w.RestoreState(w.newerBackup(w.minEncryption(2)))
+	w.wantComputed("vault:v2:")
+}
+
+func TestUnattendedRotationKeepsAnUnusableVersion(t *testing.T) {
+	t.Parallel()
+	for _, operation := range []string{"suspend", "compromise"} {
+		w := newLookupFixture(t, 9, false)
+		kept, _ := w.keepFirstVersion()
+		w.Check(w.VersionOperations(w.Owner)[operation](kept))
+
+		w.pass(31)
+		w.pass(31)
+		w.want(4, 1)
+		w.wantFailure(t)
+
+		w.Check(w.rotate(testbed.Forced(w.Owner())))
+		w.wantComputed("vault:v5:")
+	}
+}
+
+func TestConfirmedOutageDoesNotAgeLookups(t *testing.T) {
+	t.Parallel()
+	for version, active := range map[uint32]uint32{8: 1, 9: 2} {
+		w := newLookupFixture(t, version, false, func(c *engine.Config) {
+			guard, err := clock.Open(clock.Config{Wall: c.Now, Monotonic: func() time.Duration { return 0 }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.Clock = guard
+			c.Nodes.ID = "node_1"
+			c.Nodes.Info = func(context.Context) []nodes.NodeInfo { return nil }
+		})
+		w.EditContext(lookupKey, func(c *entity.Context) { c.RotationDays = 90 })
+		w.lookUp()
+
+		w.SkipAhead(100 * testbed.Day)
+		w.Check(w.Engine.Membership.ConfirmClock(t.Context(), w.UserCall(w.Tenant, entity.Operator)))
+		testbed.WantError(t, w.rotate(w.Owner()), fault.Conflict, lookupsText)
+
+		w.pass(0)
+		w.want(active, 1)
+	}
 }
 
 func TestLookupsLeaveAnErasedVersion(t *testing.T) {

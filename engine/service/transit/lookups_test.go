@@ -272,7 +272,7 @@ func TestLookupsFailWhileTheirVersionIsOutOfService(t *testing.T) {
 		}
 
 		w.Check(operations["compromise"](kept))
-		w.pass(30)
+		w.pass(31)
 		w.want(3, 1)
 		testbed.WantError(t, testbed.Second(w.compute(0)), fault.KeyState, lookupsText)
 	})
