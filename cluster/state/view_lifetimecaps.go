@@ -24,7 +24,8 @@ func namedKeyNearCapKey(k *keys.NamedKey) []string {
 }
 
 func versionNearCapKey(v *keys.Version) []string {
-	mayEncrypt := v.State == keys.Active || v.State == keys.Deactivated && v.TransitFormat
+	mayServeLookups := v.State == keys.Deactivated && v.TransitFormat
+	mayEncrypt := v.State == keys.Active || mayServeLookups
 	return keyIf(mayEncrypt && v.Leased >= keys.WarnAt, v.Tenant)
 }
 

@@ -186,7 +186,8 @@ func (c *collector) addUse(m Material, at int64, row nodeRow) {
 		return
 	}
 
-	a, t := c.activities[m], time.UnixMilli(at)
+	a := c.activities[m]
+	t := time.UnixMilli(at)
 	a.UsedUntil = later(a.UsedUntil, c.jumps.After(t, row.period))
 	if t.After(a.LastUse) {
 		a.LastUse = t
@@ -200,7 +201,8 @@ func (c *collector) addAttempt(m Material, at int64, row nodeRow) {
 		return
 	}
 
-	a, t := c.activities[m], time.UnixMilli(at)
+	a := c.activities[m]
+	t := time.UnixMilli(at)
 	a.AttemptedUntil = later(a.AttemptedUntil, c.jumps.After(t, row.period))
 	if t.After(a.LastAttempt) {
 		a.LastAttempt = t
@@ -220,7 +222,8 @@ func (c *collector) addCounts(m Material, key string) {
 		return
 	}
 
-	a, t := c.activities[m], time.UnixMilli(at)
+	a := c.activities[m]
+	t := time.UnixMilli(at)
 	a.UsedUntil = later(a.UsedUntil, c.jumps.After(t, loss.QuietPeriod))
 	if t.After(a.LastUse) {
 		a.LastUse = t

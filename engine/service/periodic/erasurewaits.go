@@ -51,7 +51,8 @@ func (r *taskRound) noteDate(tenant string, record any, date erasure.Date, now i
 	}
 
 	before, waited := r.service.tasks.waits[record]
-	if !waited || date.Open && !before.date.Open {
+	lostEvidence := date.Open && !before.date.Open
+	if !waited || lostEvidence {
 		if r.newWaits[tenant] == nil {
 			r.newWaits[tenant] = &newWaits{first: date}
 		}

@@ -186,7 +186,9 @@ func (s *Service) write(
 		if err := s.config.Encrypt(ctx, &v, data.Reveal()); err != nil {
 			return nil, err
 		}
-		written, r.KeyID, r.In = Value{Version: s.versionOf(v.Number, &v), Labels: record.Labels}, audit.SecretKeyID(v.Number), v.Size
+		written = Value{Version: s.versionOf(v.Number, &v), Labels: record.Labels}
+		r.KeyID = audit.SecretKeyID(v.Number)
+		r.In = v.Size
 		retention := tenant.SecretStore(ref.Store).RetentionOf(record)
 		written.ExpiresAt = retention.Expiry(v.CreatedAt)
 		put := command.PutSecret{Version: v, Replaces: record.Current(), Checked: cas != nil, SecretCreatedAt: record.CreatedAt}
