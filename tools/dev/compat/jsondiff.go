@@ -23,7 +23,7 @@ func proseOf(path string) []string {
 	case path == "/api/v1/policy-defaults":
 		return []string{"description"}
 	case strings.HasPrefix(path, "/api/v1/approvals/"):
-		return []string{"effects"}
+		return []string{"effects", "plan"} // the digest covers the wording of the effects
 	case strings.HasPrefix(path, "/api/v1/backups/"):
 		return []string{"changed", "kept"} // only changed_found and kept_found are compared
 	}
