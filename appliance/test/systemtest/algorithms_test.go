@@ -149,7 +149,7 @@ func TestInvariant06WhatWasMadeBeforeARestartServesAfterIt(t *testing.T) {
 		requestOK[wire.RotateResponse](owner, http.MethodPost, contextsPath+"/"+context+"/rotate", nil)
 	}
 	for _, name := range []string{keyNameOf("Ed25519", "host"), keyNameOf("HMAC-SHA512", "hsm")} {
-		requestOK[wire.Key](owner, http.MethodPost, keysPath+"/"+name+"/rotate", nil)
+		requestOK[wire.Key](owner, http.MethodPost, keysPath+"/"+name+"/rotate", wire.RotateRequest{Force: true})
 	}
 	d.kill()
 	d = dev(t, dir)

@@ -121,7 +121,7 @@ func TestCustodiansWithoutTrustedWrapping(t *testing.T) {
 	site := newVendorHost(t, "luna")
 	mustRunOffline(t, shares, "recover", "--config", site.config, file)
 	mustRunOffline(t, nil, "restore", "--config", site.config, file) // the backup is encrypted under the newest key
-	if newest.Generation != 4 { // replacing the shares created generation 3
+	if newest.Generation != 4 {                                      // replacing the shares created generation 3
 		t.Errorf("the newest master key is %+v", newest)
 	}
 }
