@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"testing"
@@ -24,6 +25,7 @@ func TestTenantViewIsolates(t *testing.T) {
 	of := ownedBy(t, db)
 	given := argumentsFrom(t, of["ten-a"])
 	of["ten-a"][someObjects{}], of["ten-a"][statetest.Press] = true, true
+	of["ten-a"][keys.LegacyUse(1, statetest.Orchard)] = true
 	edit(db, func(txn *memdb.Txn) {
 		put(txn, tableDeleted, &deletedRecord{Tenant: "ten-a", Version: deletedNameID(statetest.UserID("ten-a", 1), statetest.Orchard, "")})
 		put(txn, tableDeleted, &deletedRecord{Tenant: "ten-a", Version: importMark("", statetest.Orchard)})
@@ -101,12 +103,14 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 // someObjects stands for a count other than 0, for true, or for a value that is derived from records.
 type someObjects struct{}
 
-// worldWithObject gives only ten-a a deleted user, a KMIP client, HSM-only key versions and two KMIP objects. An object's
+// worldWithObject gives only ten-a a deleted user, a KMIP client, HSM-only key versions and three KMIP objects. An object's
 // name is its identifier, so that argumentsFrom finds the name.
 func worldWithObject(t *testing.T) *memdb.MemDB {
 	t.Helper()
 	db := world(t)
 	mustApply(t, db, createShed, createObject("disk", "disk"), createObject("spare", "spare"))
+	mustApply(t, db, createObject("gone", "gone"))
+	edit(db, func(txn *memdb.Txn) { destroyKMIPObject(txn, destroyObject("gone")) }) // without the tenant's approval
 	edit(db, func(txn *memdb.Txn) { rememberUser(txn, *entity.ForgottenUser("ten-a", "user_gone")) })
 	edit(db, func(txn *memdb.Txn) {
 		client := *tenantA(db).Application(statetest.AppID("ten-a"))
@@ -117,6 +121,7 @@ func worldWithObject(t *testing.T) *memdb.MemDB {
 			put(txn, tableVersions, &keys.Version{ID: prefix, Tenant: "ten-a", Wrapped: append([]byte(prefix), make([]byte, 64)...)})
 		}
 		addCertificate(txn, "ten-a")
+		put(txn, tableUsage, &keys.Usage{Key: keys.LegacyUse(1, statetest.Orchard), Tenant: "ten-a", Processed: 1, LastProcess: 1})
 	})
 	return db
 }
@@ -170,7 +175,9 @@ func argumentsFrom(t testing.TB, records map[any]bool) map[reflect.Type][]reflec
 		}
 	}
 	add("")
-	add(100) // a limit
+	add(100)                  // a limit
+	add(int64(math.MaxInt64)) // a due time
+	add(command.DestroyLegacy{Tenant: "ten-a", Master: 1, At: 1, Wait: statetest.ExpiryTime})
 	for record := range records {
 		switch record.(type) {
 		case *entity.Application, *entity.WorkloadBinding, *entity.Secret:
