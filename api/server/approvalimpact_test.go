@@ -24,20 +24,20 @@ var impactCases = map[string]struct {
 	says    []string
 }{
 	"ScheduleDestruction": {
-		func(f *fixture) { f.mustRun(destroyVersion); f.storeUsage() }, []string{"after 33 days", "up to 3 messages"},
+		func(f *fixture) { f.mustRun(destroyVersion); f.storeUsage() }, []string{"at least 33 days", "up to 3 messages"},
 	},
 	"ScheduleSecretDestruction": {
-		func(f *fixture) { withSecrets(f); f.mustRun(destroyFirst) }, []string{"1 version (1)", "after 30 days", "(writer)"},
+		func(f *fixture) { withSecrets(f); f.mustRun(destroyFirst) }, []string{"1 version (1)", "at least 30 days", "(writer)"},
 	},
 	"DestroyKMIPObject": {
-		func(f *fixture) { withKMIPObjects(f); f.mustRun(destroyKMIPKey) }, []string{"after 30 days", "pool-a", "(array: no certificate)"},
+		func(f *fixture) { withKMIPObjects(f); f.mustRun(destroyKMIPKey) }, []string{"at least 30 days", "pool-a", "(array: no certificate)"},
 	},
 	"DestroyKMIPObjects": {func(f *fixture) {
 		withKMIPObjects(f)
 		f.mustRun(destroyArray)
 		f.Clock.Advance(time.Second)
 		f.AddKMIPObject("array", "id-3", enginetest.KMIPKey())
-	}, []string{"after 30 days", "destroys 2 objects (1 active)", "keeps 1 object"}},
+	}, []string{"at least 30 days", "destroys 2 objects (1 active)", "keeps 1 object"}},
 	"EnrollKMIPClient": {func(f *fixture) { requestEnrollment(f) }, []string{"KMIP store array", "2 objects", "public key", "(array: no certificate)"}},
 	"DestroyLegacy": {func(f *fixture) {
 		imported := statetest.NewLegacy(enginetest.TenantID, "user-pii", "key_user-pii_a1b2c3d4", 1)
@@ -45,7 +45,7 @@ var impactCases = map[string]struct {
 		imported.Import = statetest.ImportHSM
 		f.Apply(statetest.HSMImport(enginetest.TenantID, imported.Import, 1, 100), imported)
 		f.storeRequest(command.DestroyLegacy{Tenant: enginetest.TenantID, Master: 1, At: 1, Wait: fortyDays})
-	}, []string{"after 40 days", "1 context (user-pii)"}},
+	}, []string{"at least 40 days", "1 context (user-pii)"}},
 	"DeleteTransitKey": {func(f *fixture) {
 		id := statetest.KeyID("K", 1)
 		f.Apply(command.CreateTransitKey{Context: entity.Context{

@@ -19,7 +19,7 @@ def test_key_generation_gets_one_long_attempt(monkeypatch: pytest.MonkeyPatch, o
 
     monkeypatch.setattr(httpx.Client, "send", send)
     with Client("https://node.invalid", "token", **options) as client:
-        for call in (calls.rotate_key, calls.disable_key):
+        for request in (calls.rotate_key("slow"), calls.disable_key("slow")):
             with pytest.raises(ConnectionFailed):
-                client.send(call("slow"))
+                client.send(request)
     assert timeouts == want

@@ -74,7 +74,7 @@ func TestResidentKeysAreVerifiedAndDeleted(t *testing.T) {
 	id := destroyed.Record.ActiveKey
 	_, err = c.Engine.KeyVersions.DeactivateVersion(t.Context(), c.Owner(), id, "")
 	c.Check(err)
-	_, err = c.Engine.KeyVersions.DestroyVersion(t.Context(), c.Owner(), id, "unused", nil)
+	_, err = c.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.Forced(c.Owner()), id, "unused", nil)
 	c.Check(err)
 	c.Require(c.Engine.Periodic.RunTasks(t.Context()), fault.Unknown, 2)
 	c.Clock.Advance(8 * 24 * time.Hour)
