@@ -65,7 +65,7 @@ func useKey(w *testbed.Fixture, t *testing.T, row algs.Row, name string) {
 	}
 	rotate := func() {
 		t.Helper()
-		info, err := w.Engine.NamedKeys.RotateKey(ctx, w.Owner(), name)
+		info, err := w.Engine.NamedKeys.RotateKey(ctx, testbed.Forced(w.Owner()), name)
 		check(err)
 		if len(info.Versions) != 2 || info.Versions[0].Number != 2 || info.Versions[1].State != keys.Deactivated {
 			t.Fatalf("got %+v, want version 2 followed by one deactivated version", info)
