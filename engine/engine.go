@@ -138,7 +138,9 @@ func (e *Engine) addKeyManagement(base *usecase.Base, c *Config, fips *fipsgate.
 	})
 	e.NamedKeys = namedkeys.New(base, namedkeys.Deps{HSMKeys: e.HSMKeys, FIPS: fips, Keyring: e.keyring})
 	e.erasures = erasure.New(base, erasure.Deps{
-		Audit: e.Audit, BackupRisks: func() loss.Risks { return e.Backups.ErasureRisks() },
+		Audit:            e.Audit,
+		BackupRisks:      func() loss.Risks { return e.Backups.ErasureRisks() },
+		UnseenWriteRisks: func() loss.Risks { return e.Backups.UnseenWriteRisks() },
 	})
 	e.KeyVersions = keyversions.New(base, keyversions.Deps{
 		Keyring: e.keyring, NamedKeys: e.NamedKeys, MinDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),

@@ -55,6 +55,25 @@ func (v *View) QuotaUsage() []entity.QuotaUsage {
 	return list
 }
 
+// SecretsNearlyFull reports whether the secret versions of a tenant, or of the cluster, are close to a quota.
+func (v *View) SecretsNearlyFull(tenant string) bool {
+	settings := clusterSettingsOf(v.txn)
+	owners := map[entity.QuotaScope]string{entity.PerCluster: "", entity.PerTenant: tenant}
+
+	for _, resource := range []string{entity.QuotaSecretVersions, entity.QuotaSecretBytes} {
+		for scope, owner := range owners {
+			usage := entity.QuotaUsage{
+				Limit: settings.Quota(resource, scope),
+				Used:  countRecords(v.txn, resourceCounts[resource], owner, ""),
+			}
+			if usage.NearlyFull() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // maxExemptCreators limits how many administrators and deleted users largestCount skips before it gives up.
 const maxExemptCreators = 100
 

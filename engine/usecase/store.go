@@ -129,6 +129,8 @@ type Room interface {
 	// VersionCount returns the number of a tenant's key versions, or of the cluster's if tenant is empty.
 	VersionCount(tenant string) int
 	QuotaUsage() []entity.QuotaUsage
+	// SecretsNearlyFull reports whether the secret versions of a tenant, or of the cluster, are close to a quota.
+	SecretsNearlyFull(tenant string) bool
 	LifetimeCaps() []entity.QuotaUsage
 }
 

@@ -76,13 +76,19 @@ func (s *Service) ErasureRisks() (risks loss.Risks) {
 		risks = s.surveyor.result.Load().awaitedRisks()
 	}
 
-	if len(s.findingsThrough(entity.HoldUnplaced)) > 0 {
-		risks = append(risks, loss.Risk{
-			Evidence: "a backup may have writes that this cluster lacks",
-			SafeWay:  "restore or dismiss that backup, as 'cryptoserve status' describes",
-		})
+	return append(risks, s.UnseenWriteRisks()...)
+}
+
+// UnseenWriteRisks is like ErasureRisks, but leaves out the targets that have not been read.
+func (s *Service) UnseenWriteRisks() loss.Risks {
+	if len(s.findingsThrough(entity.HoldUnplaced)) == 0 {
+		return nil
 	}
-	return risks
+
+	return loss.Risks{{
+		Evidence: "a backup may have writes that this cluster lacks",
+		SafeWay:  "restore or dismiss that backup, as 'cryptoserve status' describes",
+	}}
 }
 
 const (

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/record/entity"
 )
 
 func (k *site) wantRisks(when string, risks loss.Risks, want bool) {
@@ -70,4 +72,39 @@ func TestErasuresWaitForTheTargets(t *testing.T) {
 	k.config.Backups.Targets = nil
 	k.restart()
 	want("after its removal", false)
+}
+
+func TestUnreadableTargetStopsNoSecretWrite(t *testing.T) {
+	t.Parallel()
+	k := newSite(t)
+	ref := testbed.StoredSecret
+	writer := k.WriteSecret("first")
+	keepOne := entity.RetentionChange{MaxVersions: new(uint32(1))}
+	k.Check(k.Engine.Secrets.ConfigureSecretStore(t.Context(), k.Owner(), ref.Store, nil, keepOne))
+	k.write(writer())
+
+	k.share.down.Store(true)
+	k.coldStart()
+	k.RunBackupTasks(0)
+
+	firstIsKept := func() bool {
+		k.RunBackupTasks(8 * 24 * time.Hour)
+		k.Check(k.Engine.Periodic.RunTasks(t.Context()))
+		return k.Store.View().Tenant(k.Tenant).SecretVersion(ref.Store, ref.Path, 1) != nil
+	}
+	if !firstIsKept() {
+		t.Fatal("a pruned version was erased although the tenant had room")
+	}
+
+	value := make([]byte, 64<<10)
+	writesToFill := entity.DefaultQuota(entity.QuotaSecretBytes, entity.PerTenant) / len(value)
+	for range 2 {
+		for range writesToFill * 85 / 100 {
+			k.Check(testbed.ErrorOf(k.Engine.Secrets.WriteSecret(t.Context(), writer(), ref, value, nil)))
+		}
+
+		if firstIsKept() {
+			t.Fatal("a pruned version waits although the tenant is nearly full")
+		}
+	}
 }

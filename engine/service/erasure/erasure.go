@@ -25,6 +25,8 @@ type Deps struct {
 	Audit *auditquery.Service
 	// BackupRisks reports that the backup targets may hold the cancellation of a destruction.
 	BackupRisks func() loss.Risks
+	// UnseenWriteRisks is the part of BackupRisks that comes from a backup that has been read.
+	UnseenWriteRisks func() loss.Risks
 }
 
 // Service dates erasures. It authorizes and audits nothing, and is safe for concurrent use.
@@ -72,13 +74,29 @@ func (s *Service) Dates(ctx context.Context, tenant string, records []any) map[a
 	evidence := s.deps.Audit.Evidence(ctx, tenant, materials)
 	backupRisks := s.deps.BackupRisks()
 
+	// Pruned versions count toward the quotas, so keeping them for an unreadable target would stop secret writes.
+	prunedRisks := backupRisks
+	if len(backupRisks) > 0 && s.base.Store.View().SecretsNearlyFull(tenant) {
+		prunedRisks = s.deps.UnseenWriteRisks()
+	}
+
 	dates := make(map[any]Date, len(all))
 	for i, record := range all {
-		dates[record] = destructions[i].date(evidence, backupRisks)
+		risks := backupRisks
+		if isPruned(record) {
+			risks = prunedRisks
+		}
+		dates[record] = destructions[i].date(evidence, risks)
 	}
 
 	keepOrder(dates, queue)
 	return dates
+}
+
+// isPruned reports whether a record is a secret version that is destroyed only because newer ones displaced it.
+func isPruned(record any) bool {
+	v, isSecret := record.(*entity.SecretVersion)
+	return isSecret && v.Pruned && v.DestructionKind() == keys.ClientDestruction
 }
 
 // Date is like Dates for one record.
