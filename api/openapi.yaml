@@ -7258,7 +7258,7 @@ paths:
       summary: Deactivates a key version
       description: >-
         The version can still decrypt and verify. If it was the active version, its context or named key cannot protect
-        new data until it is rotated. If it is active and serves lookups, the request fails unless it is forced.
+        new data until it is rotated.
       tags: [keys]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -7273,7 +7273,7 @@ paths:
         required: false
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/DeactivateRequest" }
+            schema: { $ref: "#/components/schemas/VersionChangeRequest" }
       responses:
         "200":
           description: The version.
@@ -13909,12 +13909,6 @@ components:
       additionalProperties: false
       properties:
         reason: { type: string, maxLength: 512 }
-    DeactivateRequest:
-      type: object
-      additionalProperties: false
-      properties:
-        reason: { type: string, maxLength: 512 }
-        force: { type: boolean, description: Proceed even if the version serves lookups. }
     CompromiseRequest:
       type: object
       additionalProperties: false

@@ -19,12 +19,6 @@ func (c *Client) RotateKey(ctx context.Context, name string) (wire.Key, error) {
 	return c.RotateKeyWith(ctx, name, wire.RotateRequest{})
 }
 
-// DeactivateVersion deactivates a key version. It fails if the version is active and serves lookups;
-// DeactivateVersionWith can force it.
-func (c *Client) DeactivateVersion(ctx context.Context, keyID, reason string) (wire.Version, error) {
-	return c.DeactivateVersionWith(ctx, keyID, wire.DeactivateRequest{Reason: reason})
-}
-
 // SetContextMinimum sets a context's minimum key version. It fails if that blocks a version in service;
 // SetContextMinimumWith can force it.
 func (c *Client) SetContextMinimum(ctx context.Context, name string, version uint32) (wire.MinimumVersion, error) {

@@ -2375,18 +2375,18 @@ func (c *Client) ResumeVersion(ctx context.Context, keyID string, reason string)
 	})
 }
 
-// DeactivateVersionWith deactivates a key version.
+// DeactivateVersion deactivates a key version.
 //
 // The version can still decrypt and verify. If it was the active version, its context or named key cannot protect
-// new data until it is rotated. If it is active and serves lookups, the request fails unless it is forced.
+// new data until it is rotated.
 //
 // It calls POST /api/v1/key-versions/{version}/deactivate. It is not retried if the outcome of an attempt is
 // unknown.
-func (c *Client) DeactivateVersionWith(ctx context.Context, keyID string, req wire.DeactivateRequest) (wire.Version, error) {
+func (c *Client) DeactivateVersion(ctx context.Context, keyID string, reason string) (wire.Version, error) {
 	return call[wire.Version](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("key-versions", keyID, "deactivate"),
-		body:          req,
+		body:          wire.VersionChangeRequest{Reason: reason},
 		authenticated: true,
 	})
 }

@@ -81,7 +81,7 @@ methods:
   policyDefaults: {result: policies}
   suspendVersion: {arguments: [reason]}
   resumeVersion: {arguments: [reason]}
-  deactivateVersion: {name: DeactivateVersionWith}
+  deactivateVersion: {arguments: [reason]}
   withdrawVersion: {arguments: [reason]}
   compromiseVersion: {arguments: [reason]}
   cancelDestruction: {arguments: [reason]}

@@ -29,7 +29,7 @@ func lifecycleRoutes(l Limits) []route {
 		getRoute(l, versionsPath+"/:version", rbac.ListVersions, (*Server).getVersion),
 		act("suspend", rbac.SuspendVersion, versionChange((*keyversions.Service).SuspendVersion)),
 		act("resume", rbac.ResumeVersion, versionChange((*keyversions.Service).ResumeVersion)),
-		act("deactivate", rbac.DeactivateVersion, withOptionalBody((*Server).deactivateVersion)),
+		act("deactivate", rbac.DeactivateVersion, versionChange((*keyversions.Service).DeactivateVersion)),
 		act("withdraw", rbac.WithdrawVersion, versionChange((*keyversions.Service).WithdrawVersion)),
 		act("compromise", rbac.CompromiseVersion, withBody((*Server).compromiseVersion)),
 		act("destroy", rbac.DestroyVersion, withBody((*Server).destroyVersion)),
@@ -83,12 +83,6 @@ func versionChange(
 		return respondAs(x, wireVersion)(act(s.config.Engine.KeyVersions, x.r.Context(), &x.call, x.params.ByName("version"),
 			in.Reason))
 	})
-}
-
-func (s *Server) deactivateVersion(x *exchange, in *wire.DeactivateRequest) error {
-	x.call.Force = in.Force
-	return respondAs(x, wireVersion)(s.config.Engine.KeyVersions.DeactivateVersion(x.r.Context(), &x.call,
-		x.params.ByName("version"), in.Reason))
 }
 
 func (s *Server) compromiseVersion(x *exchange, in *wire.CompromiseRequest) error {

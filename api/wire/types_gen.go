@@ -3889,13 +3889,6 @@ type VersionChangeRequest struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// DeactivateRequest is the request body of POST /api/v1/key-versions/{version}/deactivate.
-type DeactivateRequest struct {
-	Reason string `json:"reason,omitempty"`
-	// Proceed even if the version serves lookups.
-	Force bool `json:"force,omitempty"`
-}
-
 // CompromiseRequest is the request body of POST /api/v1/key-versions/{version}/compromise.
 type CompromiseRequest struct {
 	Reason string `json:"reason"`

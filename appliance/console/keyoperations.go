@@ -123,18 +123,12 @@ var versionOperations = []*operation{
 			_, err := v.api.ResumeVersion(v.ctx, id, reason)
 			return err
 		}),
-	{
-		name: "deactivate-version", permission: rbac.DeactivateVersion, label: "Deactivate", title: "Deactivate {}",
-		planName: "key.deactivate", returnURL: versionURL, command: "cryptoserve key deactivate {}",
-		notice: "The key version was deactivated. It can decrypt and verify, but no longer encrypt or sign.",
-		fields: func(*request, string) ([]field, error) {
-			return []field{reasonField(false), forceField("the version serves lookups")}, nil
-		},
-		run: func(v *request, id string, f formValues) (outcome, error) {
-			_, err := v.api.DeactivateVersionWith(v.ctx, id, wire.DeactivateRequest{Reason: f.text("reason"), Force: f.forced()})
-			return outcome{}, err
-		},
-	},
+	versionOperation("deactivate-version", rbac.DeactivateVersion, "key.deactivate", "Deactivate", "Deactivate {}", "cryptoserve key deactivate {}",
+		"The key version was deactivated. It can decrypt and verify, but no longer encrypt or sign.", false,
+		func(v *request, id, reason string) error {
+			_, err := v.api.DeactivateVersion(v.ctx, id, reason)
+			return err
+		}),
 	versionOperation("compromise-version", rbac.CompromiseVersion, "key.compromise", "Mark as compromised", "Mark {} as compromised", "cryptoserve key compromise {} --reason TEXT",
 		"The key version was marked as compromised. Only applications whose grant allows compromised versions can "+
 			"still decrypt with it.", true,

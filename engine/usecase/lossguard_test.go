@@ -16,7 +16,7 @@ var unguardedCommands = map[string]string{
 		CreateCluster CreateTenant CreateContext CreateKey CreateImport ImportLegacy CreateTransitKey
 		CreateSecretStore CreateKMIPObjects RekeyKMIPObject StoreCertificates`,
 	"Erases no material, and must take effect immediately": `
-		SetKeyDisabled SetContextStatus SetTenantStatus SetSecretDeleted WithdrawVersion UpdateKMIPObject`,
+		SetKeyDisabled SetVersionState SetContextStatus SetTenantStatus SetSecretDeleted WithdrawVersion UpdateKMIPObject`,
 	"Cancels or postpones a step": `
 		CancelLegacyDestruction RecoverKMIPObject PostponeDeletions CancelRotation CancelApproval`,
 	"Schedules a destruction by a client's or a tenant's rules, whose erasure is guarded": `

@@ -28,7 +28,11 @@ decrypted in the meantime.`, (*client.Client).SuspendVersion),
 		a.changeVersionCommand("resume", "", "Resume a suspended key version",
 			`Resume a suspended key version. It is used for encryption and signing again only if no
 other version has become active in the meantime.`, (*client.Client).ResumeVersion),
-		a.keyDeactivateCommand(),
+		a.changeVersionCommand("deactivate", "key.deactivate", "Deactivate a key version",
+			`Stop using a key version for encryption and signing. It can still decrypt and verify. If
+it was the active version, rotate the key next; until then, the key cannot protect new
+data, and its older certified versions cannot sign.`,
+			(*client.Client).DeactivateVersion),
 		a.changeVersionCommand("withdraw", "key.withdraw", "Stop a certified key version from signing",
 			`Permanently stop a certified key version from signing after its rotation. It can still
 verify. The active version keeps signing until you rotate the key.
@@ -216,19 +220,6 @@ func versionView(v wire.Version) table {
 		{"last used", max(v.LastProtectedAt, v.LastProcessedAt)}, {"shreddable", v.Shreddable}, {"storage", v.Storage},
 		{"certified", v.Certified},
 	}.addIfSet("delayed because", v.DestroyDelay).addIfSet("forced", forcedNote(v.DestroyForced))
-}
-
-func (a *app) keyDeactivateCommand() *cobra.Command {
-	var force bool
-	cmd := a.changeVersionCommand("deactivate", "key.deactivate", "Deactivate a key version",
-		`Stop using a key version for encryption and signing. It can still decrypt and verify. If
-it was the active version, rotate the key next; until then, the key cannot protect new
-data, and its older certified versions cannot sign.`,
-		func(c *client.Client, ctx context.Context, keyID, reason string) (wire.Version, error) {
-			return c.DeactivateVersionWith(ctx, keyID, wire.DeactivateRequest{Reason: reason, Force: force})
-		})
-	addForceFlag(cmd, &force, "the version serves lookups")
-	return cmd
 }
 
 // changeVersionCommand returns a command that changes the state of one key version. For a destructive change, the "act"

@@ -42,8 +42,7 @@ var keyOperations = []Operation{
 	})},
 	{Action: rbac.DeactivateVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return slices.Concat([]Effect{effect("The version stops protecting new data. It can still decrypt or " +
-			"verify existing data.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v), f.olderSignerEffects(v),
-			f.riskEffects(command.SetVersionState{Tenant: v.Tenant, Key: v.ID, State: keys.Deactivated}))
+			"verify existing data.")}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v), f.olderSignerEffects(v))
 	})},
 	{Action: rbac.WithdrawVersion, plan: onVersion(func(*Facts, *keys.Version) []Effect {
 		return []Effect{effect("The version signs only while it is the active version, whatever certificates it has. " +

@@ -26,7 +26,6 @@ func (s *Service) guardLookups() {
 	guardLookups(s, func(c command.ChangeContext) lookupStep { return rotationTo(c.Version) })
 	guardLookups(s, importStep)
 	guardLookups(s, configurationStep)
-	guardLookups(s, s.deactivationStep)
 	guardLookups(s, s.destructionStep)
 	guardLookups(s, func(c command.SetMinimumVersion) lookupStep {
 		return lookupStep{tenant: c.Tenant, context: c.Context, keyName: c.KeyName, minimum: c.Minimum}
@@ -67,30 +66,12 @@ func configurationStep(c command.ConfigureTransitKey) lookupStep {
 	return step
 }
 
-// deactivationStep covers only the active version, which can never serve lookups again. Suspending a version or marking
-// it as compromised stays immediate.
-func (s *Service) deactivationStep(c command.SetVersionState) lookupStep {
-	tenant := s.store.View().Tenant(c.Tenant)
-	v := tenant.Version(c.Key)
-	if v == nil || c.State != keys.Deactivated {
-		return lookupStep{}
-	}
-	if tenant.Context(v.Context).Keeps(v) { // it resumes after a suspension
-		return lookupStep{}
-	}
-	return endOf(v)
-}
-
 // destructionStep leaves out a PKCS#11 client's deletion of its own key.
 func (s *Service) destructionStep(c command.ScheduleDestruction) lookupStep {
 	v := s.store.View().Tenant(c.Tenant).Version(c.Key)
 	if v == nil || c.Cancel || c.Delete {
 		return lookupStep{}
 	}
-	return endOf(v)
-}
-
-func endOf(v *keys.Version) lookupStep {
 	return lookupStep{tenant: v.Tenant, context: v.Context, keyName: v.KeyName, ends: v.ID}
 }
 

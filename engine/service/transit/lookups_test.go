@@ -239,10 +239,6 @@ func TestFormatChangeAndNamedKeyRotationNeedForcing(t *testing.T) {
 func TestStoppingLookupsNeedsForcing(t *testing.T) {
 	t.Parallel()
 	forEachLookup(t, 9, func(t *testing.T, w lookupFixture) {
-		w.lookUp()
-		deactivate := w.VersionOperations(w.Owner)["deactivate"]
-		testbed.WantError(t, deactivate(w.ActiveKey(lookupKey)), fault.Conflict, lookupsText)
-
 		kept, _ := w.keepFirstVersion()
 		two := new(uint32(2))
 		for _, err := range []error{
@@ -255,6 +251,21 @@ func TestStoppingLookupsNeedsForcing(t *testing.T) {
 		}
 
 		w.Check(testbed.Second(w.Engine.KeyVersions.SetContextMinimum(t.Context(), testbed.Forced(w.Owner()), lookupKey, 2)))
+	})
+}
+
+func TestErasingAKeyThatServedLookupsNeedsNoForcing(t *testing.T) {
+	t.Parallel()
+	forEachLookup(t, 9, func(t *testing.T, w lookupFixture) {
+		w.lookUp()
+		active := w.ActiveKey(lookupKey)
+
+		w.Check(testbed.Second(w.Engine.KeyVersions.SetContextMinimum(t.Context(), w.Owner(), lookupKey, 1)))
+		w.Check(w.VersionOperations(w.Owner)["deactivate"](active))
+		w.Check(testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), active, "erasure", nil)))
+
+		// A rotation would give the lookups other values.
+		testbed.WantError(t, w.rotate(w.Owner()), fault.Conflict, lookupsText)
 	})
 }
 

@@ -1292,7 +1292,7 @@ def resume_version(version: str, body: wire.VersionChangeRequest) -> Request[wir
     return Request("POST", f"/api/v1/key-versions/{one(version)}/resume", body)
 
 
-def deactivate_version(version: str, body: wire.DeactivateRequest) -> Request[wire.VersionRecord]:
+def deactivate_version(version: str, body: wire.VersionChangeRequest) -> Request[wire.VersionRecord]:
     """Deactivates a key version."""
     return Request("POST", f"/api/v1/key-versions/{one(version)}/deactivate", body)
 

@@ -2468,11 +2468,6 @@ class VersionChangeRequest(TypedDict):
     reason: NotRequired[str]
 
 
-class DeactivateRequest(TypedDict):
-    reason: NotRequired[str]
-    force: NotRequired[bool]
-
-
 class CompromiseRequest(TypedDict):
     reason: str
 

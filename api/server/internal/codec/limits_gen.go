@@ -226,9 +226,6 @@ var maxLengths = map[reflect.Type]map[string]int{
 		"allowed_regions":    64,
 		"prohibited_regions": 64,
 	},
-	reflect.TypeFor[wire.DeactivateRequest](): {
-		"reason": 512,
-	},
 	reflect.TypeFor[wire.DecapsulateRequest](): {
 		"key":    128,
 		"key_id": 128,
