@@ -228,12 +228,14 @@ func createContext(txn *memdb.Txn, c command.CreateContext) command.Outcome {
 		needsVersion3 && !since3(txn):
 		return rejection(fault.Malformed, "the context is not valid")
 	}
-	if out := checkNewVersion(txn, &ctx, &v, 1); out.Refused != 0 {
+
+	number := firstNumber(txn, ctx.Reserved)
+	if out := checkNewVersion(txn, &ctx, &v, number); out.Refused != 0 {
 		return out
 	}
 
 	switch {
-	case ctx.ActiveKey != v.ID || ctx.Versions != 1 || ctx.MinimumVersion > 1:
+	case ctx.ActiveKey != v.ID || ctx.Versions != number || ctx.MinimumVersion > number:
 		return rejection(fault.Malformed, "the context does not name its first key version, or closes it")
 	case first[entity.Tenant](txn, tableTenants, indexID, ctx.Tenant) == nil:
 		return rejection(fault.NotFound, "the tenant does not exist")
@@ -260,7 +262,8 @@ func clearDefaultPending(txn *memdb.Txn, c *entity.Context) {
 
 // checkNewVersion validates a version that is about to become a context's active version.
 func checkNewVersion(txn *memdb.Txn, ctx *entity.Context, v *keys.Version, number uint32) command.Outcome {
-	if out := checkNewActiveVersion(txn, v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number); out.Refused != 0 {
+	out := checkNewActiveVersion(txn, v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number, ctx.Reserved)
+	if out.Refused != 0 {
 		return out
 	}
 
@@ -277,9 +280,10 @@ func checkNewVersion(txn *memdb.Txn, ctx *entity.Context, v *keys.Version, numbe
 }
 
 // checkNewActiveVersion validates a new active key version. The "keyName" argument identifies the named key that owns
-// the version. It is empty if the context itself owns the version.
+// the version. It is empty if the context itself owns the version. "reserved" is the field of an owner that may not be
+// stored yet.
 func checkNewActiveVersion(
-	txn *memdb.Txn, v *keys.Version, tenant, context, keyName string, algorithm algs.Name, number uint32,
+	txn *memdb.Txn, v *keys.Version, tenant, context, keyName string, algorithm algs.Name, number, reserved uint32,
 ) command.Outcome {
 	if v.Validate() != nil || unknownBeforeVersion7(txn, v.Algorithm) {
 		return rejection(fault.Malformed, "the key version is not valid")
@@ -300,7 +304,7 @@ func checkNewActiveVersion(
 		return rejection(fault.Malformed, "the key version has another algorithm than what it is of")
 	case !v.HSMOnly() && !mayProtect(txn, tenant, v.MasterKey()):
 		return rejection(fault.Malformed, "the key version comes from a master key that is not active, or of another tenant")
-	case v.Number > maxVersions && v.Number-maxVersions > reservedOf(txn, v) && since3(txn):
+	case v.Number > maxVersions && v.Number-maxVersions > max(reserved, reservedOf(txn, v)) && since3(txn):
 		return rejection(fault.Conflict, fmt.Sprintf("the key has had %d versions, as many as one can have: make another one", maxVersions))
 	case first[keys.Version](txn, tableVersions, indexID, v.ID) != nil:
 		return rejection(fault.Conflict, "a key version with this id exists already")

@@ -41,6 +41,28 @@ func (f *fork) reserve(newest, reserved uint32) uint32 {
 	return uint32(max(last, min(last+f.block(), math.MaxInt32-maxVersions))) //nolint:gosec // no greater than a uint32
 }
 
+// ReservedForNewNames returns the Reserved field of a key or secret that is created while lost writes may have its name.
+// It includes the block of the latest fork, which the history does not count after a site restore.
+func (v *View) ReservedForNewNames() uint32 {
+	h := historyOf(v.txn)
+	if h == nil || !since9(v.txn) {
+		return 0
+	}
+
+	f := &fork{history: h.origin()}
+	f.lostBlocks = max(h.Reserved, f.block()) - f.block()
+	return f.reserve(0, 0)
+}
+
+// firstNumber returns the number of the first version of a new key or secret that asks to reserve numbers. That is
+// possible from protocol version 9 on, and within the limits of a fork.
+func firstNumber(txn *memdb.Txn, reserved uint32) uint32 {
+	if reserved < minReserved || reserved > math.MaxInt32-maxVersions || !since9(txn) {
+		return 1
+	}
+	return keys.NextNumber(0, reserved)
+}
+
 // minAllowance is the least number of messages that a fork assumes to have been lost from a key version's count.
 const minAllowance = 1 << 26
 

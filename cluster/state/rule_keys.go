@@ -20,12 +20,14 @@ func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 	if !valid || unknownBeforeVersion7(txn, o.Algorithm) {
 		return rejection(fault.Malformed, "the key is not valid")
 	}
-	if out := checkNewNamedKeyVersion(txn, &o, &v, 1); out.Refused != 0 {
+
+	number := firstNumber(txn, o.Reserved)
+	if out := checkNewNamedKeyVersion(txn, &o, &v, number); out.Refused != 0 {
 		return out
 	}
 
 	switch {
-	case o.ActiveKey != v.ID || o.Versions != 1 || o.MinimumVersion > 1 || o.Disabled:
+	case o.ActiveKey != v.ID || o.Versions != number || o.MinimumVersion > number || o.Disabled:
 		return rejection(fault.Malformed, "the key does not name its first version, closes it, or begins disabled")
 	case first[entity.Context](txn, tableContexts, indexID, o.Tenant, o.Context) == nil:
 		return rejection(fault.NotFound, "the context does not exist")
@@ -47,7 +49,8 @@ func createKey(txn *memdb.Txn, c command.CreateKey) command.Outcome {
 
 // checkNewNamedKeyVersion validates a version that is about to become a named key's active version.
 func checkNewNamedKeyVersion(txn *memdb.Txn, o *keys.NamedKey, v *keys.Version, number uint32) command.Outcome {
-	if out := checkNewActiveVersion(txn, v, o.Tenant, o.Context, o.Name, o.Algorithm, number); out.Refused != 0 {
+	out := checkNewActiveVersion(txn, v, o.Tenant, o.Context, o.Name, o.Algorithm, number, o.Reserved)
+	if out.Refused != 0 {
 		return out
 	}
 

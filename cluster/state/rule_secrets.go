@@ -137,6 +137,11 @@ func putSecret(txn *memdb.Txn, c command.PutSecret) command.Outcome {
 		return secretInvalid
 	}
 
+	skipsNumbers := next.Current() == 0 && v.Number > next.NextVersion()
+	if skipsNumbers && v.Number == firstNumber(txn, v.Number-1) {
+		next.Reserved = v.Number - 1
+	}
+
 	staleVersion := v.Number != next.NextVersion() || c.Replaces != next.Current()
 	lacksRequiredCAS := (next.RequireCAS || store.RequireCAS) && !c.Checked
 	recreated := c.SecretCreatedAt != 0 && c.SecretCreatedAt != next.CreatedAt

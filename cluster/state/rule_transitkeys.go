@@ -67,14 +67,16 @@ func wellFormedTransitKey(txn *memdb.Txn, c command.CreateTransitKey) bool {
 func addTransitKey(txn *memdb.Txn, ctx entity.Context, c command.CreateTransitKey) command.Outcome {
 	o := c.NamedKey
 	own := &c.Versions[len(c.Versions)-1]
+	number := firstNumber(txn, ctx.Reserved)
 	if o != nil {
 		if out := checkTransitNamedKey(txn, &ctx, o, own); out.Refused != 0 {
 			return out
 		}
 		own = c.ContextVersion
-		if out := checkNewVersion(txn, &ctx, own, 1); out.Refused != 0 {
+		if out := checkNewVersion(txn, &ctx, own, number); out.Refused != 0 {
 			return out
 		}
+		number = firstNumber(txn, o.Reserved)
 	}
 
 	versionsMatch := ctx.ActiveKey == own.ID && ctx.Versions == own.Number && ctx.MinimumVersion <= own.Number
@@ -82,7 +84,6 @@ func addTransitKey(txn *memdb.Txn, ctx entity.Context, c command.CreateTransitKe
 		return transitKeyInvalid
 	}
 
-	number := uint32(1)
 	if c.Versions[0].Imported {
 		number = c.Versions[0].Number
 	}
@@ -145,7 +146,7 @@ func checkTransitVersions(
 		case o != nil:
 			out = checkNewNamedKeyVersion(txn, o, &v, number)
 		case v.Imported && v.TransitFormat && ctx.Format == entity.FormatTransit:
-			out = checkNewActiveVersion(txn, &v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number)
+			out = checkNewActiveVersion(txn, &v, ctx.Tenant, ctx.Name, "", ctx.Algorithm, number, ctx.Reserved)
 		default:
 			out = checkNewVersion(txn, ctx, &v, number)
 		}

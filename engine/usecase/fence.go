@@ -140,6 +140,18 @@ var ErrNumbersSkipped error = &fault.Error{
 // GuardCommits sets a function that can delay or reject a command in Commit. Call it before the engine serves requests.
 func (b *Base) GuardCommits(guard func(command.Command) error) { b.mayCommit = guard }
 
+// ReserveForNewNames sets the function behind ReservedForNewNames. Call it before the engine serves requests.
+func (b *Base) ReserveForNewNames(reserved func() uint32) { b.reserved = reserved }
+
+// ReservedForNewNames returns the highest version number that a new key or secret must skip, because lost writes may have
+// its name. It is normally 0. It does not block: if it rises, Commit returns ErrNumbersSkipped.
+func (b *Base) ReservedForNewNames() uint32 {
+	if b.reserved == nil {
+		return 0
+	}
+	return b.reserved()
+}
+
 // Commit proposes a command to the Raft log and waits for its outcome. Once the command is applied or rejected, this
 // node has applied all earlier entries, so the call no longer needs a read lease. Wrap user commands with GuardCommand,
 // so that permissions are rechecked at apply time.

@@ -73,6 +73,7 @@ type View interface {
 	// Past describes the state's history. Recovery returns that history's ID if a recovery started it, and otherwise 0.
 	Past() *stamp.Past
 	Recovery() uint64
+	ReservedForNewNames() uint32
 	// UnfinishedRestore returns the state digest of the backup whose in-place restore has begun but not finished, if any.
 	UnfinishedRestore() (digest [32]byte, found bool)
 	AuditHolds() []*entity.AuditHold // legal holds of all tenants, sorted by ID

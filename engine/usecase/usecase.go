@@ -32,6 +32,7 @@ type Base struct {
 	audit      AuditLog
 	implicit   func(entity.ClientName) error // see GuardImplicit
 	mayCommit  func(command.Command) error   // see GuardCommits
+	reserved   func() uint32                 // see ReservedForNewNames
 	lossChecks map[reflect.Type][]lossCheck  // see GuardLoss
 	limits     *limits
 	throttles  throttles

@@ -82,11 +82,12 @@ type attribution struct {
 	ClientID  string `json:"client_id"`
 }
 
-func writerOf(v secrets.Version) *attribution {
+func writerOf(m *secrets.Metadata, v secrets.Version) *attribution {
+	createdSecret := v.Number == m.Oldest && v.CreatedAt == m.CreatedAt // its number may follow skipped ones
 	switch {
 	case v.CreatedBy == "":
 		return nil
-	case v.Number == 1:
+	case v.Number == 1 || createdSecret:
 		return &attribution{v.CreatedBy, "create", v.CreatedBy}
 	default:
 		return &attribution{v.CreatedBy, "update", v.CreatedBy}
@@ -114,14 +115,14 @@ func (a *Adapter) readSecretMetadata(r *Request) error {
 		LastUpdatedBy  *attribution       `json:"last_updated_by"`
 	}{
 		settingsOf(m.RequireCAS, m.Retention),
-		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels), writerOf(m.Newest),
+		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels), writerOf(&m, m.Newest),
 	}
 	if m.Effective.MaxVersions == 0 && !m.Retention.MaxVersionsSet && m.Current >= vaultVersions {
 		fields.MaxVersions = unlimitedVersions
 	}
 	return r.respondVersions(fields, "versions", func(yield func(uint32, any) bool) {
 		for v := range m.Versions {
-			if !yield(v.Number, listedVersion{secretVersion: secretVersionOf(v), CreatedBy: writerOf(v)}) {
+			if !yield(v.Number, listedVersion{secretVersion: secretVersionOf(v), CreatedBy: writerOf(&m, v)}) {
 				return
 			}
 		}

@@ -124,6 +124,19 @@ func (k TransitKey) Version(tenant usecase.TenantView, number uint32) *keys.Vers
 	return tenant.VersionNumbered(k.Context.Name, k.KeyName(), number)
 }
 
+// FirstAbove returns the number of the key's first version if that is above the given number, and otherwise 0.
+func (k TransitKey) FirstAbove(tenant usecase.TenantView, number uint32) uint32 {
+	if number == 0 || k.NewestBelow(tenant, number) != 0 || k.Version(tenant, number) != nil {
+		return 0
+	}
+
+	missing := keys.Version{Context: k.Context.Name, KeyName: k.KeyName(), Number: number}
+	if first := missing.Successor(tenant); first != nil {
+		return first.Number
+	}
+	return 0
+}
+
 // NewestBelow returns the highest version number of the key that is below the given one, or 0.
 func (k TransitKey) NewestBelow(tenant usecase.TenantView, number uint32) uint32 {
 	for v := range tenant.VersionsBelow(k.Context.Name, k.KeyName(), number) {

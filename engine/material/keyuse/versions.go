@@ -134,7 +134,12 @@ func (p *Plan) NumberedVersion(number uint32) (*keys.Version, error) {
 	if v := key.Version(p.Tenant, number); v != nil {
 		return v, nil
 	}
-	return nil, fault.Wrap(fault.NotFound, "engine.key", fmt.Sprintf("key %q has no version %d", key.Name(), number), ErrNoKeyVersion)
+
+	detail := fmt.Sprintf("key %q has no version %d", key.Name(), number)
+	if first := key.FirstAbove(p.Tenant, number); first != 0 {
+		detail += fmt.Sprintf("; its first version is %d", first)
+	}
+	return nil, fault.Wrap(fault.NotFound, "engine.key", detail, ErrNoKeyVersion)
 }
 
 // CountUses counts n uses of v. Uses of a replaced version count as uses on existing data. KeyUsage and the impact

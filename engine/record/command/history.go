@@ -53,6 +53,28 @@ func TakesVersionNumber(c Command) bool {
 	}
 }
 
+// FirstNumber returns the number at which an unwrapped command starts the versions of a name, which lost writes may have
+// created too. It returns 0 for other commands, for imports that dictate their numbers, and for names that are random.
+func FirstNumber(c Command) uint32 {
+	switch c := c.(type) {
+	case CreateContext:
+		return c.Version.Number
+	case CreateKey:
+		if c.Version.Objects == nil { // the name of a PKCS#11 client's key is derived from a nonce
+			return c.Version.Number
+		}
+	case CreateTransitKey:
+		if len(c.Versions) > 0 && !c.Versions[0].Imported {
+			return c.Versions[0].Number
+		}
+	case PutSecret:
+		if c.Replaces == 0 {
+			return c.Version.Number
+		}
+	}
+	return 0
+}
+
 // ConflictsWithLostWrites reports whether a command must wait until the backups have been checked for lost writes. Such
 // a command takes a version number that those may have used, or completes a destruction that they may have canceled.
 func ConflictsWithLostWrites(c Command) bool {

@@ -28,7 +28,7 @@ func holdsVersion(t reflect.Type) bool {
 }
 
 func TestNewVersionsAndDestructionsConflictWithLostWrites(t *testing.T) {
-	// A fork reserves no numbers for a record that does not exist yet.
+	// FirstNumber covers the first three. The identifiers of KMIP objects are random.
 	creations := strings.Fields("CreateContext CreateKey CreateTransitKey CreateKMIPObjects RekeyKMIPObject")
 	destructions := strings.Fields(notApprovable[completesDestruction])
 
@@ -46,7 +46,7 @@ func TestNewVersionsAndDestructionsConflictWithLostWrites(t *testing.T) {
 		guarded := Guarded{Command: encoded}
 		_, unguardable := guarded.Inner()
 		if !ConflictsWithLostWrites(c) || (unguardable == nil && !ConflictsWithLostWrites(guarded)) {
-			t.Errorf("add %s to ConflictsWithLostWrites", kind.Name())
+			t.Errorf("add %s to ConflictsWithLostWrites, or to FirstNumber if it creates a name", kind.Name())
 		}
 	}
 }

@@ -16,11 +16,26 @@ func (s *Service) mayBeRolledBack() bool {
 	return !s.surveyor.checkedForRollback.Load()
 }
 
+// guardCommit is like awaitFirstSurvey, but also outdates a command that starts a name at a number that must be skipped.
+func (s *Service) guardCommit(cmd command.Command) error {
+	if err := s.awaitFirstSurvey(cmd); err != nil {
+		return err
+	}
+
+	if first := s.firstNumber(cmd); first != 0 && first <= s.reservedForNewNames() {
+		return usecase.ErrNumbersSkipped
+	}
+	return nil
+}
+
 // awaitFirstSurvey delays a command that could conflict with lost writes. If the history is forked meanwhile, the command
 // is outdated. A target that has not been listed within surveyWait blocks nothing, but makes the cluster skip version
 // numbers.
 func (s *Service) awaitFirstSurvey(cmd command.Command) error {
-	if !s.awaitsTargets() || !command.ConflictsWithLostWrites(cmd) {
+	if !s.awaitsTargets() {
+		return nil
+	}
+	if !command.ConflictsWithLostWrites(cmd) && s.firstNumber(cmd) == 0 {
 		return nil
 	}
 	if !s.mayBeRolledBack() && !s.needsPrecaution(cmd) {

@@ -132,10 +132,12 @@ func TestSurveyWaitsForAStalledTargetOnce(t *testing.T) {
 	stalled := stalledShare{&share{Target: k.share}}
 	k.config.Backups.Targets = []backups.BackupTarget{{Name: "local", Storage: stalled}}
 	k.restart()
-	k.Check(k.upsert("t-new"))
+
+	_ = k.Engine.Backups.ConfirmNoUnseenWrites() // awaits one survey
 	if reads := stalled.reads.Load(); reads != 1 {
 		t.Errorf("the survey waited for %d reads", reads)
 	}
+	k.Check(k.upsert("t-new"))
 }
 
 func TestListDoesNotWaitForHungReads(t *testing.T) {

@@ -97,6 +97,7 @@ func New(base *usecase.Base, d Deps, c Config) *Service {
 	s.surveyor.result.Store(&survey{})
 	s.loadLocalReview()
 	base.GuardImplicit(s.checkImplicit)
-	base.GuardCommits(s.awaitFirstSurvey)
+	base.GuardCommits(s.guardCommit)
+	base.ReserveForNewNames(s.reservedForNewNames)
 	return s
 }

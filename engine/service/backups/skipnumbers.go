@@ -6,6 +6,7 @@ import (
 
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
 )
 
 // After a cold start, a target that cannot be read may hide a disk rollback. Service must continue, so the cluster forks
@@ -46,7 +47,7 @@ func (s *Service) takesNumber(cmd command.Command) bool {
 	step, _ := command.Unwrap(cmd) // the state machine rejects a malformed command
 	decision, decides := step.(command.DecideApproval)
 	if !decides {
-		return command.TakesVersionNumber(step)
+		return command.TakesVersionNumber(step) || s.firstNumber(step) != 0
 	}
 
 	request := s.store.View().Tenant(decision.Tenant).Approval(decision.ID)
@@ -57,6 +58,34 @@ func (s *Service) takesNumber(cmd command.Command) bool {
 	step, _ = command.Decode(request.Command)
 	return command.TakesVersionNumber(step)
 }
+
+// firstNumber is command.FirstNumber for a command that may be wrapped. It returns 0 if the cluster's protocol version
+// starts every name at 1.
+func (s *Service) firstNumber(cmd command.Command) uint32 {
+	cluster := s.store.View().Cluster()
+	if cluster == nil || !cluster.Since9() {
+		return 0
+	}
+
+	step, _ := command.Unwrap(cmd) // the state machine rejects a malformed command
+	return command.FirstNumber(step)
+}
+
+// reservedForNewNames implements usecase.Base.ReservedForNewNames. A fork reserves numbers only in the keys and secrets
+// that exist, so new ones skip them for as long as an unread target or a held backup may have their names.
+func (s *Service) reservedForNewNames() uint32 {
+	unread := s.surveyor.skippedNumbers.Load() && s.awaitsTargets() // before the findings, which a survey saves first
+	held := slices.ContainsFunc(s.review().Held, func(h entity.HeldBackup) bool { return h.Reason.Critical() })
+
+	view := s.store.View()
+	if held || unread && hasForked(view) {
+		return view.ReservedForNewNames()
+	}
+	return 0
+}
+
+// hasForked is false for a new cluster, which skipNumbers does not fork.
+func hasForked(view usecase.View) bool { return view.Past().Reserved != 0 || view.Recovery() != 0 }
 
 // skipNumbers forks the history without evidence of a loss, unless it has been forked since the last cold start.
 func (s *Service) skipNumbers() error {

@@ -11,6 +11,7 @@ import (
 	"cryptoserve/engine/record/classify"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
 
@@ -49,7 +50,7 @@ const MaxRotationDays = 3650
 // CreateContext creates a context and its first key version in the caller's tenant.
 func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec ContextSpec) (*entity.Context, error) {
 	record := &entity.Context{
-		Tenant: c.Tenant(), Name: spec.Name, Derivation: spec.Derivation, Status: entity.Enabled, Versions: 1,
+		Tenant: c.Tenant(), Name: spec.Name, Derivation: spec.Derivation, Status: entity.Enabled,
 		CreatedAt: s.now().UnixMilli(),
 	}
 	if record.Derivation == entity.DerivationUnknown {
@@ -65,7 +66,10 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 		if err := s.checkContext(record); err != nil {
 			return nil, err
 		}
-		v, err := s.NewVersion(ctx, record, 1)
+
+		record.Reserved = s.base.ReservedForNewNames()
+		record.Versions = keys.NextNumber(0, record.Reserved)
+		v, err := s.NewVersion(ctx, record, record.Versions)
 		if err != nil {
 			return nil, err
 		}

@@ -17,6 +17,7 @@ func (s *Service) Supports(name algs.Name) error { return s.hsm.Supports(name) }
 
 // needsMemberCheck reports whether v starts a wrapped key of an algorithm that depends on each HSM's firmware. Later
 // versions are not checked, so that rotation does not need every node.
-func needsMemberCheck(v *keys.Version) bool {
-	return len(v.Wrapped) != 0 && v.Number == 1 && slices.Contains(firmwareAlgorithms, v.Algorithm)
+func needsMemberCheck(o *keys.NamedKey, v *keys.Version) bool {
+	startsKey := v.Number == 1 || v.ID == o.ActiveKey // a rotation has not made v active yet
+	return len(v.Wrapped) != 0 && startsKey && slices.Contains(firmwareAlgorithms, v.Algorithm)
 }

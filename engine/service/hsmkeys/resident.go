@@ -78,7 +78,7 @@ func (k *keyCreation) Generate(ctx context.Context, o *keys.NamedKey, v *keys.Ve
 	}
 	defer end()
 	if !e.resident.keepsKeys {
-		if err := e.keyring.GenerateKeyMaterial(ctx, o, v); err != nil || !needsMemberCheck(v) {
+		if err := e.keyring.GenerateKeyMaterial(ctx, o, v); err != nil || !needsMemberCheck(o, v) {
 			return err
 		}
 		return e.CheckOnEveryMember(ctx, v)

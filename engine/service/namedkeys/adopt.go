@@ -177,10 +177,10 @@ func (s *Service) adoptionCommand(a *impact.Adoption, spec AdoptSpec) (command.C
 			return nil, nil, fault.New(fault.Conflict, hsmkeys.OpAdopt, adoptionConflicts[conflict])
 		}
 	}
-	if v.Number > 1 {
+	if o.Versions > 0 {
 		return command.RotateKey{Version: *v}, v, nil
 	}
-	o.ActiveKey, o.Versions = v.ID, 1
+	o.ActiveKey, o.Versions = v.ID, v.Number
 	return command.CreateKey{NamedKey: *o, Version: *v}, v, nil
 }
 
@@ -204,6 +204,7 @@ func (s *Service) adoptingKey(tenantID string, spec KeySpec) (*keys.NamedKey, er
 		o, err := s.NewNamedKey(tenantID, spec)
 		if err == nil {
 			o.Protection, o.Adopted = keys.HSM, true
+			o.Reserved = s.base.ReservedForNewNames()
 		}
 		return o, err
 	case !o.Adopted:

@@ -65,8 +65,10 @@ func (s *Service) AddKey(
 		if err := cmp.Or(s.store.View().RoomForNamedKey(o.Tenant), s.base.CheckVersionQuota(c.Subject, 1)); err != nil {
 			return nil, err
 		}
-		v := s.NewNamedKeyVersion(o, 1)
-		o.ActiveKey, o.Versions = v.ID, 1
+
+		o.Reserved = s.base.ReservedForNewNames()
+		v := s.NewNamedKeyVersion(o, o.NextVersion())
+		o.ActiveKey, o.Versions = v.ID, v.Number
 		used, err := fill(o, v)
 		if err != nil {
 			return nil, err

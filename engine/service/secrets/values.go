@@ -181,7 +181,7 @@ func (s *Service) write(
 			return nil, err
 		}
 		v := entity.SecretVersion{
-			SecretRef: ref.in(c), Number: record.NextVersion(), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: app.ID,
+			SecretRef: ref.in(c), Number: s.nextNumber(record), CreatedAt: s.base.Now().UnixMilli(), CreatedBy: app.ID,
 		}
 		if err := s.config.Encrypt(ctx, &v, data.Reveal()); err != nil {
 			return nil, err
@@ -200,6 +200,14 @@ func (s *Service) write(
 		return Value{}, err
 	}
 	return written, nil
+}
+
+// nextNumber returns the number of the version that a write adds to a secret.
+func (s *Service) nextNumber(record *entity.Secret) uint32 {
+	if record.Current() != 0 {
+		return record.NextVersion()
+	}
+	return max(record.NextVersion(), s.base.ReservedForNewNames()+1)
 }
 
 // findForWrite returns the record that a write builds on, which is never nil, and applies check-and-set to it.

@@ -36,7 +36,7 @@ func (s *Service) CreateKey(ctx context.Context, c *usecase.Call, spec KeySpec) 
 		switch {
 		case w.key.Context != nil && !w.key.Context.TransitDeleted():
 			return nil, nil
-		case built != nil:
+		case command.FirstNumber(built) > s.base.ReservedForNewNames():
 			return built, nil
 		case spec.OnFirstUse:
 			if err := s.base.CheckImplicit(entity.NameOfKey(c.Tenant(), spec.Name)); err != nil {
@@ -129,19 +129,22 @@ func (s *Service) checkTransitFIPS(t entity.TransitKey) error {
 
 // generateTransitKey generates the first versions for the records that newTransitRecords built, and completes those.
 func (s *Service) generateTransitKey(ctx context.Context, k keyref.TransitKey) (command.CreateTransitKey, error) {
-	own, err := s.contexts.NewVersion(ctx, k.Context, 1)
+	k.Context.Reserved = s.base.ReservedForNewNames()
+	own, err := s.contexts.NewVersion(ctx, k.Context, k.Context.NextVersion())
 	if err != nil {
 		return command.CreateTransitKey{}, err
 	}
-	k.Context.ActiveKey, k.Context.Versions = own.ID, 1
+	k.Context.ActiveKey, k.Context.Versions = own.ID, own.Number
 	if k.NamedKey == nil {
 		return command.CreateTransitKey{Context: *k.Context, Versions: []keys.Version{*own}}, nil
 	}
-	v := s.namedKeys.NewNamedKeyVersion(k.NamedKey, 1)
+
+	k.NamedKey.Reserved = k.Context.Reserved
+	v := s.namedKeys.NewNamedKeyVersion(k.NamedKey, k.NamedKey.NextVersion())
 	v.WithHMACKey = keyref.StoresHMACKey(k.Properties().Type)
 	if err := s.keyring.GenerateHostKey(ctx, v, k.Properties().KeyBytes); err != nil {
 		return command.CreateTransitKey{}, err
 	}
-	k.NamedKey.ActiveKey, k.NamedKey.Versions = v.ID, 1
+	k.NamedKey.ActiveKey, k.NamedKey.Versions = v.ID, v.Number
 	return command.CreateTransitKey{Context: *k.Context, Versions: []keys.Version{*v}, NamedKey: k.NamedKey, ContextVersion: own}, nil
 }

@@ -45,7 +45,9 @@ func transitKeyInfo(tenant usecase.TenantView, k keyref.TransitKey) KeyInfo {
 		TransitKey: k, Type: transitTypeOf(k), Encrypts: k.EncryptionAlgorithm() != "",
 		Signs: k.NamedKey != nil && k.NamedKey.Purpose == keys.PurposeSign,
 	}
+	startsWithImport := false
 	for v := range tenant.VersionsBelow(k.Context.Name, k.KeyName(), 0) {
+		startsWithImport = v.Imported
 		info.Imported, info.Oldest = info.Imported || v.Imported, v.Number
 		if v.Number >= k.Minimum() || v.State != keys.Destroyed && v.DestroyAt == 0 {
 			info.Available = v.Number
@@ -58,10 +60,12 @@ func transitKeyInfo(tenant usecase.TenantView, k keyref.TransitKey) KeyInfo {
 		}
 	}
 	slices.Reverse(info.Versions)
-	if info.Available == 1 {
+
+	hadNoEarlierVersion := info.Oldest == 1 || !startsWithImport // a generated key may have skipped numbers
+	if hadNoEarlierVersion && info.Available == info.Oldest {
 		info.Available = 0
 	}
-	if info.Oldest == 1 {
+	if hadNoEarlierVersion {
 		info.Oldest = 0
 	}
 	return info
