@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/redact"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/usecase"
 )
@@ -176,6 +178,8 @@ func (s *Service) DismissBackup(ctx context.Context, c *usecase.Call, id, reason
 			return err
 		}
 		c.SkipLease()
+		c.Changed(audit.Change{Object: "backup", ID: id, Field: "reason", New: redact.Text(reason)})
+
 		var waiting error
 		err := s.editReview(ctx, func(review *entity.BackupReview) { waiting = s.dismiss(review, id, user) })
 		if err = cmp.Or(err, waiting); err == nil {
