@@ -11,6 +11,7 @@ func masterKeyPlan() restorePlan[entity.MasterKey] {
 		copied: func(r *entity.MasterKey, _ int64) bool {
 			r.Holders = nil // they are members of the backup's cluster
 			r.RotateKeys = false
+			r.KeepsLookups = false
 			r.ResealsFrom = nil // the off-site copies were confirmed for that cluster
 			r.ResealRequests = nil
 			return r.ActiveAt != 0
@@ -29,6 +30,7 @@ func mergeMasterKey(p *planner, current, backup *entity.MasterKey, _ order) {
 	if activatedOnlyThere {
 		next := *current
 		next.ActiveAt = backup.ActiveAt
+		next.KeepsLookups = backup.KeepsLookups
 		p.change("was activated before the backup and is activated", write{tablesByName[tableMasterKeys], current, &next})
 	}
 }

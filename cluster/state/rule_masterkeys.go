@@ -213,7 +213,10 @@ func activateMasterKey(txn *memdb.Txn, c command.ActivateMasterKey) command.Outc
 		return rejection(fault.Conflict, "the master key is not wrapped for the custodians yet")
 	}
 
-	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) { n.ActiveAt = c.At })
+	return replace(txn, tableMasterKeys, m, func(n *entity.MasterKey) {
+		n.ActiveAt = c.At
+		n.KeepsLookups = c.KeepLookups
+	})
 }
 
 // cancelRotation cancels a pending master key rotation. If no HSM has generated the new master key yet, it deletes the

@@ -3,6 +3,7 @@ package usecase
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/record/entity"
@@ -12,15 +13,43 @@ import (
 // ReplacedWithMasterKey reports whether one of the master keys requires the rotation of an active version, which may be
 // nil. "current" is the generation that the version's tenant uses.
 func ReplacedWithMasterKey(masters []*entity.MasterKey, current uint32, active *keys.Version, now int64) bool {
+	return len(replacingMasterKeys(masters, current, active, now)) > 0
+}
+
+// replacingMasterKeys returns the master keys for which ReplacedWithMasterKey is true, oldest first.
+func replacingMasterKeys(masters []*entity.MasterKey, current uint32, active *keys.Version, now int64) (list []*entity.MasterKey) {
 	if !followsMasterKey(active) || !active.Allows(keys.Protect, false) {
-		return false
+		return nil
 	}
 
 	under := CreatedUnder(masters, active, now)
-	replaces := func(m *entity.MasterKey) bool {
-		return m.ActiveAt != 0 && m.RotateKeys && m.Generation > under && inScope(masters, m.Tenant, active, under)
+	if under == current {
+		return nil
 	}
-	return under != current && slices.ContainsFunc(masters, replaces)
+
+	for _, m := range masters {
+		rotatesKeys := m.ActiveAt != 0 && m.RotateKeys
+		if rotatesKeys && m.Generation > under && inScope(masters, m.Tenant, active, under) {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
+// MasterKeySparesLookups reports whether a master key requires the rotation of an active version, but must not move the
+// key's lookups, which v serves. That is so if nobody forced it, and the lookups began after its activation checked them.
+//
+// The quiet period counts back from the activation, so a wait does not age the evidence.
+func (b *Base) MasterKeySparesLookups(view View, active, v *keys.Version) bool {
+	now := b.Clock().Timestamp().UnixMilli()
+	masters := replacingMasterKeys(view.MasterKeys(), view.Generation(active.Tenant), active, now)
+	movesLookups := func(m *entity.MasterKey) bool { return !m.KeepsLookups }
+	if len(masters) == 0 || slices.ContainsFunc(masters, movesLookups) {
+		return false
+	}
+
+	activated := min(masters[len(masters)-1].ActiveAt, b.Clock().Earliest().UnixMilli())
+	return LookupsSince(view, v, b.Guard.Jumps().Before(time.UnixMilli(activated), loss.QuietPeriod))
 }
 
 // followsMasterKey includes a suspended version, which is rotated as soon as it is resumed.

@@ -66,7 +66,7 @@ var exceptions = []struct {
 	}},
 	{reason: "the steps of a master key rotation involve each site's HSMs", fields: "MasterKey.RotateKeys " +
 		"MasterKey.RetireBy MasterKey.RetireAskedAt MasterKey.LeftAt MasterKey.Abandon MasterKey.Check Custodians.Keys " +
-		"MasterKey.ResealsFrom MasterKey.ResealRequests"},
+		"MasterKey.ResealsFrom MasterKey.ResealRequests MasterKey.KeepsLookups"},
 	{reason: "the rotation was not activated", fields: "MasterKey", onlyIf: func(d difference) bool {
 		return d.want == nil || d.want.(*entity.MasterKey).ActiveAt == 0
 	}},

@@ -554,8 +554,9 @@ var extendedExamples = map[string]Command{
 		c.Member.Standby, c.Member.Demoted = true, true
 		return c
 	}(),
-	"ImportLegacy-scheduled": ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
-	"BeginMasterKey-tenant":  BeginMasterKey{Generation: 3, Maker: "node-1", RotateKeys: true, At: 1760000000055, Tenant: tenantID},
+	"ImportLegacy-scheduled":    ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
+	"ActivateMasterKey-lookups": ActivateMasterKey{Generation: 2, At: 1760000000052, KeepLookups: true},
+	"BeginMasterKey-tenant":     BeginMasterKey{Generation: 3, Maker: "node-1", RotateKeys: true, At: 1760000000055, Tenant: tenantID},
 	"ChangeApplication-patterns": func() Command {
 		c := example[ChangeApplication]()
 		c.Patterns, c.PatternsBefore = &fullPatterns, &fullPatterns

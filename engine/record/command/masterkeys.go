@@ -46,6 +46,8 @@ type HoldMasterKey struct {
 type ActivateMasterKey struct {
 	Generation uint32 `cbor:"1,keyasint"`
 	At         int64  `cbor:"2,keyasint"`
+	// KeepLookups sets entity.MasterKey.KeepsLookups.
+	KeepLookups bool `cbor:"3,keyasint,omitempty" since:"9"`
 }
 
 // ResealKeys replaces stored keys with copies that are encrypted under a newer master key. Keys that were changed or

@@ -86,6 +86,7 @@ func masterKey(m *entity.MasterKey) *object {
 	set(o, "tenant", m.Tenant)
 	set(o, "generated_by", m.Maker)
 	o.mark("rotate_keys", m.RotateKeys)
+	o.mark("keeps_lookups", m.KeepsLookups)
 	var holders []string
 	for _, h := range m.Holders {
 		if h.HeldAt != 0 {

@@ -126,7 +126,8 @@ func (s *Service) RotateFrom(ctx context.Context, c *usecase.Call, name, from st
 	return s.rotate(ctx, c, name, from, false)
 }
 
-// RotateUnasked is like RotateFrom for a default schedule or a message limit, which leave lookups on their version.
+// RotateUnasked is like RotateFrom for a default schedule, a message limit or a master key rotation. They leave lookups
+// on their version, unless an operator forced the master key rotation.
 func (s *Service) RotateUnasked(ctx context.Context, c *usecase.Call, name, from string) (RotateResult, error) {
 	return s.rotate(ctx, c, name, from, true)
 }

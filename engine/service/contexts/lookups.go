@@ -33,17 +33,23 @@ func HasLookups(view usecase.View, c *entity.Context, now time.Time, jumps clock
 	return usecase.LookupsSince(view, v, jumps.Before(due, loss.QuietPeriod+usecase.LookupTimeLag))
 }
 
-// keepsLookups returns command.RotateContext.KeepLookups for a rotation by a default schedule or by count.
+// keepsLookups returns command.RotateContext.KeepLookups for a rotation by a default schedule, by count or after a master
+// key rotation.
 func (s *Service) keepsLookups(c *entity.Context) bool {
 	view := s.store.View()
-	if !view.Cluster().Since9() || !HasLookups(view, c, s.base.Clock().Earliest(), s.base.Guard.Jumps()) {
+	if !view.Cluster().Since9() {
 		return false
 	}
 
-	// A master key rotation that awaits this key would miss the kept version afterward.
+	// A master key rotation that awaits this key decides, because it would miss a kept version afterward.
+	tenant := view.Tenant(c.Tenant)
+	active := tenant.Version(c.ActiveKey)
 	now := s.base.Clock().Timestamp().UnixMilli()
-	active := view.Tenant(c.Tenant).Version(c.ActiveKey)
-	return !usecase.ReplacedWithMasterKey(view.MasterKeys(), view.Generation(c.Tenant), active, now)
+	if usecase.ReplacedWithMasterKey(view.MasterKeys(), view.Generation(c.Tenant), active, now) {
+		return s.base.MasterKeySparesLookups(view, active, tenant.Version(c.LookupVersion()))
+	}
+
+	return HasLookups(view, c, s.base.Clock().Earliest(), s.base.Guard.Jumps())
 }
 
 // setsSchedule returns the value of ScheduleSet after spec is applied to a record. Clients repeat the current period in

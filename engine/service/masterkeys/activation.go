@@ -29,6 +29,10 @@ const (
 
 const decisionPrefix = "activation_"
 
+// lookupsAwaitUpgrade is why an unforced rotation of the keys waits while entity.MasterKey.KeepsLookups cannot be stored.
+const lookupsAwaitUpgrade = "rotating the keys could move lookups that begin meanwhile, which only cluster protocol version 9 " +
+	"can prevent"
+
 // decisionLead is how long a decision may precede its rotation. A forced request stores it just before the rotation begins.
 const decisionLead = time.Minute
 
@@ -101,6 +105,9 @@ func (s *Service) activationRisks(_ context.Context, c *usecase.Call, cmd comman
 			SafeWay:  "update the off-site HSM copy, and confirm it by repeating the rotation command",
 		})
 	}
+	if m.RotateKeys && !view.Cluster().Since9() {
+		risks = append(risks, loss.Risk{Evidence: lookupsAwaitUpgrade, SafeWay: "finalize the upgrade"})
+	}
 	return append(risks, s.lookupRisks(c, m)...)
 }
 
@@ -116,6 +123,7 @@ func (s *Service) activate(ctx context.Context, view usecase.View, m *entity.Mas
 	cmd := command.ActivateMasterKey{Generation: m.Generation, At: s.now().UnixMilli()}
 	c := s.base.PeriodicCall("")
 	c.Force = s.decided(view, m, activationForced)
+	cmd.KeepLookups = m.RotateKeys && !c.Force // activationRisks holds it back before version 9
 
 	if !c.Force {
 		if s.lacksCopy(view, m) || s.withinRetryDelay(progress.heldBackAt) { // the lookup check reads every active key
@@ -148,11 +156,17 @@ func (s *Service) awaitsForcing(view usecase.View, m *entity.MasterKey) bool {
 	return !s.decided(view, m, activationForced) && len(s.lookupRisks(s.base.PeriodicCall(""), m)) > 0
 }
 
+// awaitsUpgrade reports whether the pending master key m waits for the upgrade to be finalized.
+func (s *Service) awaitsUpgrade(view usecase.View, m *entity.MasterKey) bool {
+	return m.RotateKeys && m.Generated() && !view.Cluster().Since9() && !s.decided(view, m, activationForced)
+}
+
 // activationWait describes the operator action that the pending master key m waits for, or returns nil. The texts use the
 // given name for m's tenant, if it has one.
 func (s *Service) activationWait(view usecase.View, m *entity.MasterKey, tenant string, lookups bool) *nodes.Problem {
 	const cancel = "'cryptoserve cluster cancel-rotation'"
-	if !lookups && !s.awaitsConfirmation(view, m) {
+	unconfirmed := s.awaitsConfirmation(view, m)
+	if !lookups && !unconfirmed && !s.awaitsUpgrade(view, m) {
 		return nil
 	}
 
@@ -166,6 +180,10 @@ func (s *Service) activationWait(view usecase.View, m *entity.MasterKey, tenant 
 		wait.Detail = fmt.Sprintf("Master key generation %d is pending, because its rotation would now change keys that "+
 			"serve lookups.", m.Generation)
 		wait.NextStep = fmt.Sprintf("Run '%s' to list them, and add --force to proceed, or run %s.", repeat, cancel)
+	case !unconfirmed:
+		wait.Detail = fmt.Sprintf("Master key generation %d is pending, because %s.", m.Generation, lookupsAwaitUpgrade)
+		wait.NextStep = fmt.Sprintf("Finalize the upgrade. To proceed without that, run '%s --force'. To cancel the "+
+			"rotation, run %s.", repeat, cancel)
 	default:
 		wait.Detail = fmt.Sprintf("Master key generation %d is pending, because no custodians or standby hold it.", m.Generation)
 		wait.NextStep = fmt.Sprintf("Update the off-site HSM copy, and confirm that by repeating '%s' on a terminal or with "+

@@ -25,7 +25,7 @@ type rotationHorizon struct {
 	newest      int64             // creation time of the newest version that is rotated by age
 	counted     []*entity.Context // rotated by usage
 	held        []*keys.Version   // due by age, but see keys.Version.HoldsSchedule
-	waiting     rotationWaits     // due by age, but the rotation could lose data
+	waiting     rotationWaits     // due, but the rotation could lose data
 }
 
 // holds reports whether the time alone has made no key due since the horizon was computed. h may be nil.
@@ -85,8 +85,8 @@ type rotationCause int
 
 const (
 	notDue     rotationCause = iota
-	dueAsked                 // a user asked for it with a schedule or a master key rotation, so lookups move
-	dueUnasked               // by a default schedule or by count
+	dueAsked                 // a user asked for it with a schedule, so lookups move
+	dueUnasked               // by a default schedule, by count or after a master key rotation
 )
 
 func (k *rotationCheck) contextDue(c *entity.Context) bool { return k.contextCause(c) != notDue }
@@ -106,7 +106,7 @@ func (k *rotationCheck) contextCause(c *entity.Context) rotationCause {
 	active := k.tenant.Version(c.ActiveKey)
 	switch {
 	case k.replaced != nil && k.replaced(active):
-		return dueAsked
+		return dueUnasked
 	case !scheduled:
 		return notDue
 	case k.round.service.dueByCount(k.tenant, active, c.RotateAfter):
@@ -130,12 +130,15 @@ func (k *rotationCheck) keyDue(o *keys.NamedKey) bool {
 	}
 
 	active := k.tenant.Version(o.ActiveKey)
-	if k.replaced != nil && k.replaced(active) {
+	if k.replaced != nil && k.replaced(active) && !k.awaitsRequest(active) {
 		return true
 	}
+	return scheduled && k.keyDueByAge(o, active)
+}
 
+func (k *rotationCheck) keyDueByAge(o *keys.NamedKey, active *keys.Version) bool {
 	c := k.tenant.Context(o.Context)
-	if !scheduled || c == nil || c.Status != entity.Enabled {
+	if c == nil || c.Status != entity.Enabled {
 		return false
 	}
 

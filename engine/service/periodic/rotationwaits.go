@@ -3,18 +3,20 @@ package periodic
 import (
 	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/contexts"
 )
 
-// A rotation by age waits while it could lose data. It is not a failed task, whose retry delay would also postpone a
+// An unattended rotation waits while it could lose data. It is not a failed task, whose retry delay would also postpone a
 // rotation after an incident.
 
-// rotationWait is what a rotation by age waits for.
+// rotationWait is what a rotation waits for.
 type rotationWait int
 
 const (
 	forBackup rotationWait = iota
 	forUpgrade
+	forRequest
 	rotationWaitCauses
 )
 
@@ -24,6 +26,11 @@ type rotationWaits [rotationWaitCauses]int
 var lookupsAwaitUpgrade = loss.Risks{{
 	Evidence: "a default schedule would change lookups, which only cluster protocol version 9 can keep on their key version",
 	SafeWay:  "finalize the upgrade",
+}}
+
+var lookupsAwaitRequest = loss.Risks{{
+	Evidence: "named keys began to serve lookups before --rotate-keys reached them, and a new version would change their MACs",
+	SafeWay:  "rotate each with 'cryptoserve key rotate' (see operate/key-rotation.md#keys-that-serve-lookups)",
 }}
 
 // awaitsBackup reports whether a rotation by age waits because the new version might reach no backup, and counts it.
@@ -45,6 +52,28 @@ func (k *rotationCheck) awaitsUpgrade(c *entity.Context) bool {
 	return waits
 }
 
+// awaitsRequest reports whether a master key rotation leaves a named key to a user because of its lookups, and counts it.
+// Unlike a context, a named key cannot keep them on a replaced version.
+func (k *rotationCheck) awaitsRequest(active *keys.Version) bool {
+	waits := k.round.service.base.MasterKeySparesLookups(k.view, active, active)
+	if waits {
+		k.horizon.waiting[forRequest]++
+	}
+	return waits
+}
+
+// risks returns why rotations wait for a cause.
+func (k *rotationCheck) risks(cause rotationWait) loss.Risks {
+	switch cause {
+	case forUpgrade:
+		return lookupsAwaitUpgrade
+	case forRequest:
+		return lookupsAwaitRequest
+	default:
+		return k.backupRisks()
+	}
+}
+
 // reportWaits adds a tenant's waiting rotations to the backlog, and logs each cause that the previous round did not have.
 func (r *taskRound) reportWaits(waits rotationWaits, k *rotationCheck) {
 	previous := r.service.tasks.latest.Load()
@@ -53,22 +82,18 @@ func (r *taskRound) reportWaits(waits rotationWaits, k *rotationCheck) {
 			continue
 		}
 
-		risks := lookupsAwaitUpgrade
-		if rotationWait(cause) == forBackup {
-			risks = k.backupRisks()
-		}
-
 		firstInRound := r.waitingRotations[cause] == 0
 		r.waitingRotations[cause] += count
 		if !firstInRound {
 			continue
 		}
 
+		risks := k.risks(rotationWait(cause))
 		r.rotationRisks = append(r.rotationRisks, risks...)
 		if previous == nil || previous.waitingRotations[cause] == 0 {
-			r.service.log.Warn("rotations by age wait, because data could be lost", "reason", risks.String())
+			r.service.log.Warn("key rotations wait, because data could be lost", "reason", risks.String())
 		}
 	}
 }
 
-func (w rotationWaits) total() int { return w[forBackup] + w[forUpgrade] }
+func (w rotationWaits) total() int { return w[forBackup] + w[forUpgrade] + w[forRequest] }
