@@ -11748,6 +11748,11 @@ components:
       properties:
         act: { $ref: "#/components/schemas/ActName" }
         target: { type: string, maxLength: 4096, description: "The target's ID or name, as the operation's own route takes it. For a grant, use APPLICATION/CONTEXT, APPLICATION/PREFIX* or APPLICATION/STORE/PATH. For key.adopt, use [TENANT/]STORE/URI. For a minimum version, use NAME or NAME/VERSION. For a secret, use STORE/PATH@VERSIONS, where VERSIONS is latest, all, or numbers separated by commas." }
+        wait_days:
+          type: integer
+          minimum: 0
+          maximum: 366
+          description: The waiting period that the request will name. Only operations whose own route takes `wait_days` accept it.
     ActName:
       type: string
       maxLength: 64

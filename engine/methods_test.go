@@ -14,11 +14,11 @@ import (
 // other services, and may leave authorization, the read lease or auditing to their callers.
 var steps = strings.Fields(`
 	Applications.CheckProofs Applications.ReadAs Authn.RetryCredential Contexts.CreateDefaultContext
-	Contexts.RotateFrom Contexts.RotateUnasked
+	Confirmation.PlanActionWith Contexts.RotateFrom Contexts.RotateUnasked
 	Encryption.Batch Encryption.DataKeyWith Encryption.DecryptBatchWith Encryption.DecryptWith
 	Encryption.EncryptBatchWith Encryption.EncryptWith Encryption.OpenFrame Encryption.RewrapBatchWith
 	Encryption.RewrapWith HSMKeys.BeginCreation HSMKeys.StoreTenant KeyOps.MACItems KeyOps.MACMessage
-	KeyOps.VerifyMACWith KeyOps.VerifyWith MasterKeys.RetirementObstacle MasterKeys.RevokeOldShares NamedKeys.AddKey
+	KeyOps.VerifyMACWith KeyOps.VerifyWith MasterKeys.PreviewRetirement MasterKeys.RevokeOldShares NamedKeys.AddKey
 	NamedKeys.AddKeyVersion NamedKeys.FindAdoption NamedKeys.RotateFrom
 `)
 

@@ -19,7 +19,8 @@ func planRoutes(l Limits) []route {
 }
 
 func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
-	return respondAs(x, problem.OperationPlan)(s.config.Engine.Confirmation.PlanAction(x.r.Context(), &x.call, in.Act, in.Target))
+	plan, err := s.config.Engine.Confirmation.PlanActionWith(x.r.Context(), &x.call, in.Act, in.Target, in.WaitDays)
+	return respondAs(x, problem.OperationPlan)(plan, err)
 }
 
 var errPlanTarget = codec.InvalidField(wire.PlanHeader, "refers to a plan for a different target")

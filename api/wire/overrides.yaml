@@ -194,6 +194,7 @@ fields:
   PolicyTestRequest: {bytes: omitzero}
   Version: {version: uint32, protected: uint64, processed: uint64, certified: omitzero, destroy_forced: omitzero}
   DestroyRequest: {wait_days: "*int"}
+  ActRequest: {wait_days: "*int"}
   MinimumVersion: {version: uint32, force: omitzero}
   Cluster: {command_version: uint32, hsm_warning: name=HSMWarning}
   ClusterMember: {standby: omitzero, command_version: uint32}

@@ -1903,6 +1903,8 @@ type ActRequest struct {
 	// NAME or NAME/VERSION. For a secret, use STORE/PATH@VERSIONS, where VERSIONS is latest, all, or numbers separated
 	// by commas.
 	Target string `json:"target,omitempty"`
+	// The waiting period that the request will name. Only operations whose own route takes wait_days accept it.
+	WaitDays *int `json:"wait_days,omitempty"`
 }
 
 // Tenant is the response of DELETE /api/v1/tenants/{tenant}, and is used by other operations.

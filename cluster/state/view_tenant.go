@@ -203,6 +203,13 @@ func (v *View) TryApproved(a *entity.Approval, at int64) command.Outcome {
 	return executeApproved(txn, a, at)
 }
 
+// TryRetirement returns the outcome that the command would have, and changes nothing.
+func (v *View) TryRetirement(c command.RetireMasterKey) command.Outcome {
+	txn := v.fork()
+	defer txn.Abort()
+	return retireMasterKey(txn, c)
+}
+
 // DueBy returns a tenant's records, including the tenant record, that are scheduled for destruction at or before the
 // given time, in Unix milliseconds. Of the secret versions it returns only the earliest.
 func (v *View) DueBy(tenant string, at int64) (due []any) {

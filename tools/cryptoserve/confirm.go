@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -65,13 +67,18 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 		}
 		return nil
 	}
+	waitDays, err := requestedWaitDays(cmd)
+	if err != nil {
+		return err
+	}
+
 	plan, err := call(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.ActPlan, error) {
 		id, err := target(c, ctx, args)
 		if err != nil {
 			return wire.ActPlan{}, err
 		}
 
-		return fetchPlan(ctx, c, wire.ActRequest{Act: act, Target: id})
+		return fetchPlan(ctx, c, wire.ActRequest{Act: act, Target: id, WaitDays: waitDays})
 	})
 	if err != nil {
 		return err
@@ -86,11 +93,24 @@ func (a *app) confirmOperation(cmd *cobra.Command, act string, must bool, target
 	return nil
 }
 
+// requestedWaitDays returns the value of --wait-days, or nil if the command has no such flag or it is not set.
+func requestedWaitDays(cmd *cobra.Command) (*int, error) {
+	if !cmd.Flags().Changed("wait-days") {
+		return nil, nil
+	}
+
+	days, err := strconv.Atoi(cmd.Flag("wait-days").Value.String()) // its type differs between commands
+	return &days, err
+}
+
 // fetchPlan returns the node's plan for an operation.
 //
 // During a rolling upgrade, a node that still runs 1.6.0 knows no target NAME/VERSION for a minimum version. So the plan
 // for NAME comes first, which shows whether the key exists, and is the result on such a node.
 func fetchPlan(ctx context.Context, c *client.Client, request wire.ActRequest) (wire.ActPlan, error) {
+	if request.WaitDays != nil {
+		return fetchPlanWithWait(ctx, c, request)
+	}
 	if !strings.HasSuffix(request.Act, ".minimum-version") {
 		return c.PlanAct(ctx, request)
 	}
@@ -106,6 +126,21 @@ func fetchPlan(ctx context.Context, c *client.Client, request wire.ActRequest) (
 		return general, nil
 	}
 	return exact, err
+}
+
+// fetchPlanWithWait falls back to the plan for the default waiting period on a node that still runs 1.6.0, and says so.
+func fetchPlanWithWait(ctx context.Context, c *client.Client, request wire.ActRequest) (wire.ActPlan, error) {
+	plan, err := c.PlanAct(ctx, request)
+	unknown := func(f wire.ProblemField) bool { return f.Field == "wait_days" && f.Detail == "is not recognized" }
+	if rejected, ok := errors.AsType[*client.Error](err); !ok || !slices.ContainsFunc(rejected.Fields, unknown) {
+		return plan, err
+	}
+
+	note := fmt.Sprintf("This node previews the default waiting period, but the request uses --wait-days %d.", *request.WaitDays)
+	request.WaitDays = nil
+	plan, err = c.PlanAct(ctx, request)
+	plan.Effects = append(plan.Effects, note)
+	return plan, err
 }
 
 // levelTypeName is the lowest impact level (wire.ActPlan.Level) at which the user must confirm an operation by typing

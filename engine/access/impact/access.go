@@ -77,21 +77,17 @@ var accessOperations = []Operation{
 				"tenant is enabled again. Nothing is deleted."), tenantContentsEffect(t, t.Versions()),
 		}, storedEffects(t, "This includes access to %s.")...)
 	})},
-	{Action: rbac.DeleteTenant, approvalRule: entity.ActionDeleteTenant, plan: onTenant(func(f *Facts, t Tenant) []Effect {
+	{Action: rbac.DeleteTenant, approvalRule: entity.ActionDeleteTenant, TakesWaitDays: true, plan: onTenant(func(f *Facts, t Tenant) []Effect {
 		versions, committed, protected := t.Versions(), t.ProtectedCounts(), uint64(0)
 		for _, v := range versions {
 			protected += committed[v.ID] + f.Unflushed(v.ID).Protected
-		}
-		wait := "30 days by default"
-		if f.request != nil {
-			wait = f.waitingPeriod()
 		}
 		return slices.Concat([]Effect{
 			effect("All of the tenant's users and applications immediately lose access on every node."),
 			tenantContentsEffect(t, versions),
 			volatileEffect("lost", "After the waiting period (%s), all of the tenant's keys are "+
 				"destroyed and the data they protect (%s) becomes unrecoverable. You can cancel the deletion "+
-				"until then.", wait, plural(protected, "message", "messages")),
+				"until then.", f.waitingPeriod(), plural(protected, "message", "messages")),
 			{Text: "Earlier backups keep the tenant's keys and secrets until they are deleted. See security/keys.md for " +
 				"crypto-shredding."},
 		}, storedEffects(t, "This also erases %s. Data that clients encrypted with them becomes unrecoverable."),

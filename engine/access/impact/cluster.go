@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
 )
@@ -151,15 +152,32 @@ func planRetireMasterKey(f *Facts, target string) (*Plan, error) {
 		effect("If you abandon the master key instead, it is retired but not deleted, and the nodes stop "+
 			"waiting for it."))
 
-	if obstacle := f.RetirementObstacle(uint32(n)); obstacle != "" {
-		p.Effects = append(p.Effects, Effect{Text: "The request will be rejected: " + obstacle + "."})
-	} else if f.Risks != nil {
-		if risks := f.RetirementRisks(uint32(n)); len(risks) > 0 {
-			p.Effects = append(p.Effects, volatileEffect("", "Retiring master key %d fails unless it is forced, because "+
-				"data could be lost: %s.", n, risks))
-		}
+	if f.Retirement != nil {
+		p.Effects = append(p.Effects, f.Retirement(uint32(n)).effects(n)...)
 	}
 	return f.requireSecondOperator(p), nil
+}
+
+// Retirement is the verdict of the checks on retiring a master key generation. It is zero if they all pass.
+type Retirement struct {
+	Obstacle    string     // why the generation can be neither retired nor abandoned
+	NeedsOption string     // why a request without options fails
+	Risks       loss.Risks // the loss guard's evidence
+}
+
+// effects are not part of the digest, because the request repeats the checks.
+func (r Retirement) effects(generation uint64) (list []Effect) {
+	if r.Obstacle != "" {
+		list = append(list, volatileEffect("", "The request will be rejected: %s.", r.Obstacle))
+	}
+	if r.NeedsOption != "" {
+		list = append(list, volatileEffect("", "Without further options, the request will be rejected: %s.", r.NeedsOption))
+	}
+	if len(r.Risks) > 0 {
+		list = append(list, volatileEffect("", "Retiring master key %d fails unless it is forced, because data could be "+
+			"lost: %s.", generation, r.Risks))
+	}
+	return list
 }
 
 func planDismissBackup(f *Facts, id string) (*Plan, error) {

@@ -31,8 +31,9 @@ type Facts struct {
 	// Risks runs the loss guard's checks on a command. If Risks is nil, plans do not show its verdict.
 	Risks func(command.Command) loss.Risks
 	// Erasure returns when the last of some records is erased, given their scheduled destructions, and the reasons for any
-	// delay. DestroyWait is the default waiting period in milliseconds. If Erasure is nil, plans show no dates.
-	Erasure     func(records []any) (at int64, delays loss.Risks)
+	// delay. If Erasure is nil, plans show no dates.
+	Erasure func(records []any) (at int64, delays loss.Risks)
+	// DestroyWait is the waiting period that the operation would get, in milliseconds.
 	DestroyWait int64
 	// Nodes returns the status of the cluster's nodes, or nothing if it is unknown. Node is the ID of the node that
 	// serves the request.
@@ -54,10 +55,8 @@ type Facts struct {
 	CertifiedVersions func(tenant string) []string
 	// StoppingVersions names the versions that stop signing if their keys are rotated with a master key. It may be nil.
 	StoppingVersions func(tenant string) []string
-	// RetirementObstacle returns why a master key generation can be neither retired nor abandoned, or "".
-	RetirementObstacle func(generation uint32) string
-	// RetirementRisks returns the loss guard's evidence against retiring a generation. It is used only if Risks is set.
-	RetirementRisks func(generation uint32) loss.Risks
+	// Retirement runs the checks of a master key generation's retirement. If it is nil, plans do not show their verdict.
+	Retirement func(generation uint32) Retirement
 	// Reseal describes the reseal of a master key generation's data keys.
 	Reseal func(generation uint32) *Reseal
 	// Rotation describes the pending master key rotation. It may be nil.

@@ -56,7 +56,7 @@ var keyOperations = []Operation{
 				countAndList(exempt, "application", "applications")),
 		}, f.versionMessageKeyEffects(v), f.activeVersionEffects(v), f.olderSignerEffects(v))
 	})},
-	{Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: onVersion(destroyVersionEffects)},
+	{Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, TakesWaitDays: true, plan: onVersion(destroyVersionEffects)},
 	{Name: "legacy.destroy", Action: rbac.DestroyVersion, approvalRule: entity.ActionDestroyKey, plan: planDestroyLegacy},
 	{Action: rbac.AdoptKey, plan: planAdoption},
 	{Action: rbac.DeletePolicy, plan: planDeletePolicy},

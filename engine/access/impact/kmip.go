@@ -11,8 +11,11 @@ import (
 )
 
 var kmipOperations = []Operation{
-	{Action: rbac.DestroyKMIPObject, approvalRule: entity.ActionDestroyKey, plan: planDestroyKMIPObject},
-	{Name: "kmip-object.destroy-all", Action: rbac.DestroyKMIPObject, approvalRule: entity.ActionDestroyKey, plan: planDestroyKMIPObjects},
+	{Action: rbac.DestroyKMIPObject, approvalRule: entity.ActionDestroyKey, TakesWaitDays: true, plan: planDestroyKMIPObject},
+	{
+		Name: "kmip-object.destroy-all", Action: rbac.DestroyKMIPObject, approvalRule: entity.ActionDestroyKey,
+		TakesWaitDays: true, plan: planDestroyKMIPObjects,
+	},
 }
 
 func (f *Facts) kmipErasureEffect(what string) Effect {

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
@@ -19,6 +20,8 @@ type Plan struct {
 	Name      string // display name of the target; typed to confirm at rbac.ConfirmName and above
 	Level     rbac.Confirmation
 	Effects   []Effect
+	// WaitDays is the waiting period that the request names, or nil for the default.
+	WaitDays *int
 	// Approvers is the number of other users who must approve the operation.
 	Approvers int
 	// Requested is set only in the plan for deciding an open approval request.
@@ -70,7 +73,8 @@ func (a *Operation) Plan(f *Facts, target string) (*Plan, error) {
 
 const op = "engine.danger"
 
-// Digest identifies the plan, in the form OPERATION:TARGET:HASH. A client confirms a plan by sending its digest back.
+// Digest identifies the plan, in the form OPERATION:TARGET:HASH, followed by :DAYS if WaitDays is set. A client confirms a
+// plan by sending its digest back.
 //
 // The hash covers the wording of the effects, so different releases may compute different digests for the same
 // operation. Such a mismatch is harmless: the user is asked to confirm the new plan.
@@ -83,13 +87,31 @@ func (p *Plan) Digest() string {
 		}
 	}
 	sum := sha256.Sum256(b)
-	return p.Operation + ":" + url.QueryEscape(p.Target) + ":" + hex.EncodeToString(sum[:16])
+	digest := p.Operation + ":" + url.QueryEscape(p.Target) + ":" + hex.EncodeToString(sum[:16])
+	if p.WaitDays != nil {
+		digest += ":" + strconv.Itoa(*p.WaitDays)
+	}
+	return digest
+}
+
+// WaitDaysOf returns the Plan.WaitDays of a digest.
+func WaitDaysOf(digest string) *int {
+	parts := strings.Split(digest, ":")
+	if len(parts) != 4 {
+		return nil
+	}
+
+	days, err := strconv.Atoi(parts[3])
+	if err != nil {
+		return nil
+	}
+	return &days
 }
 
 // ParseDigest returns the operation and target named in a plan digest.
 func ParseDigest(digest string) (a *Operation, target string, err error) {
 	parts := strings.Split(digest, ":")
-	if len(parts) == 3 {
+	if len(parts) == 3 || WaitDaysOf(digest) != nil {
 		if a = Find(parts[0]); a != nil {
 			target, err = url.QueryUnescape(parts[1])
 		}

@@ -71,7 +71,7 @@ func planDecision(f *Facts, id string) (*Plan, error) {
 	return p, nil
 }
 
-// waitingPeriod formats the waiting period of a destruction: that of the request under review, or the tenant's default.
+// waitingPeriod formats the waiting period of a destruction: that of the request under review, or else DestroyWait.
 func (f *Facts) waitingPeriod() string { return formatDays(f.wait()) }
 
 // wait is like waitingPeriod, in milliseconds.
@@ -79,5 +79,5 @@ func (f *Facts) wait() int64 {
 	if d, ok := f.request.(command.Delayed); ok {
 		return d.WaitingPeriod().Milliseconds()
 	}
-	return max(f.DestroyWait, f.Tenant.Record().EffectiveSettings().DestructionDelay())
+	return f.DestroyWait
 }

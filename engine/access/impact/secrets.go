@@ -17,7 +17,7 @@ var secretOperations = []Operation{
 		return effect("Every node immediately stops returning %s. You can undelete a version at any time.", versions)
 	}, nil)},
 	{
-		Action: rbac.DestroySecret, approvalRule: entity.ActionDestroyKey,
+		Action: rbac.DestroySecret, approvalRule: entity.ActionDestroyKey, TakesWaitDays: true,
 		plan: onSecret(func(f *Facts, versions string) Effect {
 			return effect("Every node immediately stops returning %s. You can cancel until the values are erased, which "+
 				"takes at least %s. Data that was encrypted with an erased value is unrecoverable.", versions,

@@ -22,6 +22,8 @@ type Operation struct {
 	Level  rbac.Confirmation // copied from the action table
 	// NonDestructive marks an operation whose effects are shown without a warning.
 	NonDestructive bool
+	// TakesWaitDays marks an operation whose request can name its waiting period.
+	TakesWaitDays bool
 	// approvalRule is the tenant setting that can require approval for the operation, if any.
 	approvalRule entity.ApprovalAction
 	// plan computes the operation's effects on a target. It is nil if the effects depend on request options other than

@@ -2,9 +2,11 @@ package backups_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
+	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -56,5 +58,35 @@ func TestClientIsNotAdvisedToCreateALostKey(t *testing.T) {
 				t.Errorf("%s: got %v, want a missing key, with a warning only if it was lost", name, err)
 			}
 		}
+	}
+}
+
+func TestRetirementPreviewReportsUnseenWrites(t *testing.T) {
+	t.Parallel()
+	k := newSite(t)
+	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
+	k.fork()
+	k.wantFinding("backup-unseen-writes", lost)
+
+	plan, err := k.Engine.Confirmation.PlanAction(t.Context(), k.OperatorCall(), "cluster.master-key-retire", "2")
+	k.Check(err)
+	if text := testbed.Effects(plan); !strings.Contains(text, "will be rejected") || !strings.Contains(text, lost) {
+		t.Errorf("the preview is %q, want a rejection that names %s", text, lost)
+	}
+}
+
+func TestDismissalAuditsItsReason(t *testing.T) {
+	t.Parallel()
+	k := newSite(t)
+	lost := k.lose(func() { k.Check(k.upsert("t-lost")) })
+	k.fork()
+	k.wantFinding("backup-unseen-writes", lost)
+
+	records := k.Records(func() { k.Check(k.dismiss(lost)) })
+	hasReason := func(r audit.Record) bool {
+		return r.Action == "backup.dismiss" && slices.Contains(r.Changes, audit.Change{Object: "backup", ID: lost, Field: "reason", New: "test"})
+	}
+	if !slices.ContainsFunc(records, hasReason) {
+		t.Errorf("got %+v, want a record with the reason", records)
 	}
 }

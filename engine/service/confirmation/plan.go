@@ -3,6 +3,7 @@ package confirmation
 import (
 	"context"
 	"errors"
+	"math"
 	"strings"
 
 	"cryptoserve/engine/access/impact"
@@ -22,6 +23,11 @@ import (
 // PlanAction previews a destructive operation: it returns the effects that the named operation (see package impact) would
 // have on target, without performing it. The caller must be authorized for the operation itself.
 func (s *Service) PlanAction(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
+	return s.PlanActionWith(ctx, c, name, target, nil)
+}
+
+// PlanActionWith is like PlanAction for a request that names its waiting period, unless waitDays is nil.
+func (s *Service) PlanActionWith(ctx context.Context, c *usecase.Call, name, target string, waitDays *int) (*impact.Plan, error) {
 	r := c.Begin(rbac.PlanAction)
 	r.Resource = target
 	if i := strings.Index(target, "pkcs11:"); i >= 0 {
@@ -34,7 +40,7 @@ func (s *Service) PlanAction(ctx context.Context, c *usecase.Call, name, target 
 	if err == nil {
 		if act := impact.Find(name); act != nil {
 			r.Cause = name
-			p, err = s.computePlan(ctx, c, rbac.PlanAction, act, target, true)
+			p, err = s.computePlan(ctx, c, rbac.PlanAction, act, target, waitDays, true)
 		} else {
 			err = fault.BadField("act", "must be an operation that supports plans")
 		}
@@ -56,7 +62,7 @@ func (s *Service) CheckPlan(ctx context.Context, c *usecase.Call, action rbac.Ac
 	if act.Action != action {
 		return fault.New(fault.Malformed, "engine.danger", "the plan digest belongs to a different operation: "+act.Name)
 	}
-	p, err := s.computePlan(ctx, c, action, act, target, false)
+	p, err := s.computePlan(ctx, c, action, act, target, impact.WaitDaysOf(seen), false)
 	if err == nil && p.Digest() != seen {
 		err = &impact.PlanChangedError{Plan: p}
 	}
@@ -79,7 +85,7 @@ func (s *Service) Approval(ctx context.Context, c *usecase.Call, id string) (*en
 	case a == nil:
 		err = tenants.ErrNoApproval
 	case user != nil && rbac.UserMay(user.Roles, rbac.DecideApproval):
-		p, err = s.computePlan(ctx, c, rbac.ReadApproval, impact.Find(string(rbac.DecideApproval)), id, true)
+		p, err = s.computePlan(ctx, c, rbac.ReadApproval, impact.Find(string(rbac.DecideApproval)), id, nil, true)
 	}
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, nil, err
@@ -115,7 +121,7 @@ func (s *Service) authorizePlan(
 // true, the result also lists the applications that recently used the affected key or secret. That asks every
 // node, so set callers only if the plan will be displayed.
 func (s *Service) computePlan(
-	ctx context.Context, c *usecase.Call, action rbac.Action, act *impact.Operation, target string, callers bool,
+	ctx context.Context, c *usecase.Call, action rbac.Action, act *impact.Operation, target string, waitDays *int, callers bool,
 ) (*impact.Plan, error) {
 	user, err := s.authorizePlan(c, action, act, target)
 	if err != nil {
@@ -135,11 +141,9 @@ func (s *Service) computePlan(
 			return nil
 		},
 		Nodes: func() []entity.NodeStatus { return s.nodes.NodeStates(ctx) }, Unflushed: s.keyring.UnflushedUsage,
-		AwaitsKeyChoice:    s.backups.AwaitsKeyChoice,
-		CertifiedVersions:  func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
-		StoppingVersions:   func(tenant string) []string { return s.base.StoppingVersions(c, tenant) },
-		RetirementObstacle: func(generation uint32) string { return s.masterKeys.RetirementObstacle(c, generation) },
-		RetirementRisks:    func(generation uint32) loss.Risks { return s.masterKeys.RetirementRisks(ctx, generation) },
+		AwaitsKeyChoice:   s.backups.AwaitsKeyChoice,
+		CertifiedVersions: func(tenant string) []string { return s.base.CertifiedVersions(c, tenant) },
+		StoppingVersions:  func(tenant string) []string { return s.base.StoppingVersions(c, tenant) },
 		Reseal: func(generation uint32) *impact.Reseal {
 			return s.masterKeys.PreviewReseal(ctx, generation, callers)
 		},
@@ -151,7 +155,7 @@ func (s *Service) computePlan(
 			return s.namedKeys.FindAdoption(ctx, c, user, tenant, store, uri)
 		},
 	}
-	if f.DestroyWait, err = s.keyVersions.DestroyWait(tenant.Record().EffectiveSettings(), nil); err != nil {
+	if f.DestroyWait, err = s.waitingPeriod(f, act, target, waitDays); err != nil {
 		return nil, err
 	}
 
@@ -162,6 +166,7 @@ func (s *Service) computePlan(
 		}
 		f.Callers = func(u impact.Use) ([]impact.Caller, []string) { return s.recentCallers(ctx, user, tenant, u) }
 		f.Risks = func(cmd command.Command) loss.Risks { return s.base.Risks(ctx, c, cmd) }
+		f.Retirement = func(generation uint32) impact.Retirement { return s.masterKeys.PreviewRetirement(ctx, c, generation) }
 	}
 	p, err := act.Plan(f, target)
 	if err == nil && callers {
@@ -173,7 +178,32 @@ func (s *Service) computePlan(
 	if err != nil {
 		return nil, err
 	}
+
+	p.WaitDays = waitDays
 	return p, nil
+}
+
+// waitingPeriod returns the waiting period that an operation would get, in milliseconds, or the error with which it would
+// reject waitDays.
+func (s *Service) waitingPeriod(f *impact.Facts, act *impact.Operation, target string, waitDays *int) (int64, error) {
+	if waitDays != nil && !act.TakesWaitDays {
+		return 0, fault.BadField("wait_days", "does not apply to "+act.Name)
+	}
+	if act.Action != rbac.DeleteTenant {
+		return s.keyVersions.DestroyWait(f.Tenant.Record().EffectiveSettings(), waitDays)
+	}
+
+	tenant := f.FindTenant(target)
+	if tenant == nil {
+		return 0, nil // the plan reports it
+	}
+
+	var days *uint32
+	if waitDays != nil {
+		days = new(uint32(min(uint64(*waitDays), math.MaxUint32))) // a negative number stays out of range
+	}
+	wait, err := s.tenants.DeletionWait(tenant.Record().EffectiveSettings(), days)
+	return wait.Milliseconds(), err
 }
 
 // guardEffects runs the check that precedes a restart or a switchover. A switchover's target is the IDs of the new

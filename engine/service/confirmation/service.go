@@ -15,6 +15,7 @@ import (
 	"cryptoserve/engine/service/namedkeys"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/service/settings"
+	"cryptoserve/engine/service/tenants"
 	"cryptoserve/engine/usecase"
 )
 
@@ -31,6 +32,7 @@ type Deps struct {
 	KeyVersions *keyversions.Service
 	NamedKeys   *namedkeys.Service
 	Nodes       *nodes.Service
+	Tenants     *tenants.Service
 
 	// These hold requests that await a second operator.
 	Backups    *backups.Service
@@ -50,6 +52,7 @@ type Service struct {
 	keyVersions *keyversions.Service
 	namedKeys   *namedkeys.Service
 	nodes       *nodes.Service
+	tenants     *tenants.Service
 
 	backups    *backups.Service
 	masterKeys *masterkeys.Service
@@ -62,6 +65,6 @@ func New(base *usecase.Base, d Deps) *Service {
 	return &Service{
 		base: base, store: base.Store, now: base.Now, audit: d.Audit, keyring: d.Keyring, namedKeys: d.NamedKeys,
 		nodes: d.Nodes, backups: d.Backups, masterKeys: d.MasterKeys, membership: d.Membership, settings: d.Settings,
-		erasures: d.Erasures, keyVersions: d.KeyVersions,
+		erasures: d.Erasures, keyVersions: d.KeyVersions, tenants: d.Tenants,
 	}
 }

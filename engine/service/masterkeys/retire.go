@@ -59,15 +59,7 @@ func (s *Service) RetireMasterKey(
 	var previous *entity.Consent // the overrides of the request that this call approves or replaces
 	err := s.base.ChangeAs(ctx, c, &r, rbac.RetireMasterKey, func(by *entity.User) (command.Command, error) {
 		waiting = nil
-		if !in.Abandon || !s.isLost(generation) { // a restore skips the keys under an abandoned generation too
-			if err := s.backups.CheckNoUnseenWrites(); err != nil {
-				return nil, err
-			}
-		}
-		m, err := s.checkRetirement(c, generation, in)
-		if err == nil && !in.Abandon && !in.DeleteInherited {
-			err = s.rejectInherited(ctx, m)
-		}
+		m, err := s.checkRetirement(ctx, c, generation, in)
 		if err == nil && !in.Abandon {
 			err = s.guardBackups(ctx, c, by, m)
 		}
@@ -130,15 +122,21 @@ func (s *Service) RetireMasterKey(
 	return s.retirementReport(ctx, generation), nil
 }
 
-// RetirementObstacle runs the checks that no option of a retirement overrides, and returns why they fail, or "".
-func (s *Service) RetirementObstacle(c *usecase.Call, generation uint32) string {
-	if shredded(s.store.View(), generation) {
-		return "" // the request only checks the backups again
+// checkRetirement runs the checks that precede the loss guard, for both the request and its preview.
+func (s *Service) checkRetirement(
+	ctx context.Context, c *usecase.Call, generation uint32, in RetirementSpec,
+) (*entity.MasterKey, error) {
+	if !in.Abandon || !s.isLost(generation) { // a restore skips the keys under an abandoned generation too
+		if err := s.backups.CheckNoUnseenWrites(); err != nil {
+			return nil, err
+		}
 	}
-	if _, err := s.checkRetirement(c, generation, RetirementSpec{Abandon: s.isLost(generation)}); err != nil {
-		return nodes.ErrorDetail(err)
+
+	m, err := s.checkUnneeded(c, generation, in)
+	if err != nil || in.Abandon || in.DeleteInherited {
+		return m, err
 	}
-	return ""
+	return m, s.rejectInherited(ctx, m)
 }
 
 // isLost reports whether a master key generation exists, but no node has it.
@@ -149,9 +147,9 @@ func (s *Service) isLost(generation uint32) bool {
 	})
 }
 
-// checkRetirement returns an error if a master key generation cannot be retired. If records still depend on the
+// checkUnneeded returns an error if a master key generation cannot be retired. If records still depend on the
 // generation, the error lists them.
-func (s *Service) checkRetirement(c *usecase.Call, generation uint32, in RetirementSpec) (*entity.MasterKey, error) {
+func (s *Service) checkUnneeded(c *usecase.Call, generation uint32, in RetirementSpec) (*entity.MasterKey, error) {
 	view := s.store.View()
 	conflict := func(format string, args ...any) (*entity.MasterKey, error) {
 		return nil, conflictf(format, args...)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
@@ -60,13 +60,45 @@ func (s *Service) approvesUnforced(by *entity.User, m *entity.MasterKey) bool {
 	return !actsAlone && !RequestedRetirement(view, m).LoseBackups
 }
 
-// RetirementRisks returns the loss guard's evidence against retiring a generation. It may read the backups.
-func (s *Service) RetirementRisks(ctx context.Context, generation uint32) loss.Risks {
-	m := masterKeyOf(s.store.View(), generation)
-	if m == nil || !m.Live() {
-		return nil
+// PreviewRetirement runs the checks of a request to retire a generation. It may read the backups.
+func (s *Service) PreviewRetirement(ctx context.Context, c *usecase.Call, generation uint32) (out impact.Retirement) {
+	view := s.store.View()
+	if shredded(view, generation) {
+		return out // the request only checks the backups again
 	}
-	return s.backupRisks(ctx, m)
+
+	lost := s.isLost(generation)
+	m, err := s.checkRetirement(ctx, c, generation, RetirementSpec{Abandon: lost, DeleteInherited: !lost})
+	if err != nil {
+		out.Obstacle = nodes.ErrorDetail(err)
+		return out
+	}
+
+	if _, err := s.checkRetirement(ctx, c, generation, RetirementSpec{}); err != nil {
+		out.NeedsOption = nodes.ErrorDetail(err)
+	}
+	if m.Pending() {
+		return out // the request cancels its rotation instead
+	}
+
+	out.Risks = s.backupRisks(ctx, m)
+	if err := s.tryRetirement(c, m, lost); err != nil {
+		out.Obstacle = nodes.ErrorDetail(err)
+	}
+	return out
+}
+
+// tryRetirement returns the error with which the state machine would reject the caller's retirement of m. If a request is
+// pending, the caller is assumed to approve it.
+func (s *Service) tryRetirement(c *usecase.Call, m *entity.MasterKey, lost bool) error {
+	now := s.now().UnixMilli()
+	abandon := lost
+	if m.RetireRequester(now, m.Abandon) != "" {
+		abandon = m.Abandon
+	}
+
+	cmd := command.RetireMasterKey{Generation: m.Generation, By: c.Subject.ID, At: now, Abandon: abandon}
+	return s.store.View().TryRetirement(cmd).Err(opMaster)
 }
 
 // RequestedRetirement returns the options of the pending request to retire m.

@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/confirmation"
 	"cryptoserve/engine/service/masterkeys"
 )
@@ -127,4 +128,39 @@ func TestRequesterChangesTheOverridesOfARetirement(t *testing.T) {
 			t.Errorf("got the consents %+v, want only the latest", consents)
 		}
 	}
+}
+
+func TestRetirementPreviewPredictsTheRejection(t *testing.T) {
+	t.Parallel()
+	r := newRotationFixture(t)
+	r.rotate(masterkeys.RotationSpec{}, 2)
+	r.rotate(masterkeys.RotationSpec{}, 3)
+	r.must(r.Engine.MasterKeys.ReportDiskSealed(t.Context(), 3))
+
+	preview := func() string {
+		plan, err := r.Engine.Confirmation.PlanAction(t.Context(), r.Operator, "cluster.master-key-retire", "2")
+		r.must(err)
+		return testbed.Effects(plan)
+	}
+	wantRejected := func(reason string) {
+		t.Helper()
+		if text := preview(); !strings.Contains(text, "will be rejected") || !strings.Contains(text, reason) {
+			t.Errorf("the preview is %q, want a rejection with %q", text, reason)
+		}
+
+		_, err := r.Engine.MasterKeys.RetireMasterKey(t.Context(), r.Operator, 2, masterkeys.RetirementSpec{LoseBackups: true})
+		testbed.WantError(t, err, fault.Conflict, reason)
+	}
+
+	wantRejected("less than 10 minutes ago")
+
+	r.SkipAhead(time.Hour)
+	r.hsm.put(2, keys.OtherCluster)
+	wantRejected("--delete-inherited")
+
+	r.hsm.put(2, keys.ThisCluster)
+	if text := preview(); strings.Contains(text, "will be rejected") {
+		t.Errorf("the preview is %q, want no rejection", text)
+	}
+	r.must(r.retire(2, masterkeys.RetirementSpec{LoseBackups: true}))
 }

@@ -201,7 +201,7 @@ func (s *Service) DeleteTenant(
 		if err != nil {
 			return nil, err
 		}
-		wait, err := s.deletionWait(tenant.EffectiveSettings(), in.WaitDays)
+		wait, err := s.DeletionWait(tenant.EffectiveSettings(), in.WaitDays)
 		if err != nil {
 			return nil, err
 		}
@@ -222,9 +222,9 @@ func (s *Service) DeleteTenant(
 	return &next, nil, nil
 }
 
-// deletionWait returns the waiting period before a tenant is deleted. Deletion destroys the tenant's keys, so the
+// DeletionWait returns the waiting period before a tenant is deleted. Deletion destroys the tenant's keys, so the
 // period is at least the tenant's waiting period for key destruction.
-func (s *Service) deletionWait(tenantSettings *entity.Settings, days *uint32) (time.Duration, error) {
+func (s *Service) DeletionWait(tenantSettings *entity.Settings, days *uint32) (time.Duration, error) {
 	minWait := max(0, s.deletionMinimum, time.Duration(tenantSettings.DestroyWait)*time.Millisecond)
 	wait := max(defaultDeletionWait, minWait)
 	if days != nil {

@@ -1112,6 +1112,7 @@ class Problem(TypedDict):
 class ActRequest(TypedDict):
     act: str
     target: NotRequired[str]
+    wait_days: NotRequired[int]
 
 
 class ActPlan(TypedDict):
