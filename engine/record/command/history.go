@@ -44,7 +44,7 @@ func TakesVersionNumber(c Command) bool {
 	switch c := c.(type) {
 	case RotateContext, RotateKey, AddTransitVersions, ImportSecret:
 		return true
-	case PutSecret: // a fork reserves no numbers for a secret that does not exist yet
+	case PutSecret: // FirstNumber covers the secrets that start at 1
 		return c.Version.Number > 1 || c.SecretCreatedAt != 0
 	case ChangeContext:
 		return c.Version != nil

@@ -22,10 +22,7 @@ func (s *Service) guardCommit(cmd command.Command) error {
 		return err
 	}
 
-	if first := s.firstNumber(cmd); first != 0 && first <= s.reservedForNewNames() {
-		return usecase.ErrNumbersSkipped
-	}
-	return nil
+	return s.checkFirstNumber(cmd)
 }
 
 // awaitFirstSurvey delays a command that could conflict with lost writes. If the history is forked meanwhile, the command

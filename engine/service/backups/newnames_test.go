@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/backups"
@@ -179,9 +181,39 @@ func TestKeyThatSkippedNumbersNamesItsFirstVersion(t *testing.T) {
 		t.Errorf("the key seems to be trimmed below version %d", key.Available)
 	}
 
-	_, err = k.Engine.Transit.HMAC(t.Context(), k.Call(), &transit.HMACRequest{Key: "t-index", Version: 1})
-	want := fmt.Sprintf("its first version is %d", key.Latest())
-	if err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("got %v, want an error with %q", err, want)
+	_, hmacErr := k.Engine.Transit.HMAC(t.Context(), k.Call(), &transit.HMACRequest{Key: "t-index", Version: 1})
+	_, encryptErr := k.Engine.Transit.Encrypt(t.Context(), k.Call(), &transit.Request{Key: "t-index", Version: 1})
+
+	want := fmt.Sprintf("first version is %d", key.Latest())
+	for _, err := range []error{hmacErr, encryptErr} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
 	}
+}
+
+func TestApprovalDoesNotStartANameAtALostNumber(t *testing.T) {
+	t.Parallel()
+	k := newSite(t)
+	k.WriteSecret("first")
+	approver := k.UserNamed("approver", entity.Admin)
+
+	adoption, err := command.Encode(command.CreateKey{
+		NamedKey: keys.NamedKey{Tenant: k.Tenant, Name: "ca", Context: "general", Adopted: true},
+		Version:  keys.Version{Tenant: k.Tenant, KeyName: "ca", Context: "general", Number: 1, Wrapped: keys.AdoptedKey{}.Blob()},
+	})
+	k.Check(err)
+	now := k.Now().UnixMilli()
+	k.Propose(command.RequestApproval{Approval: entity.Approval{
+		ID: "approval_1", Tenant: k.Tenant, Act: entity.ActionAdoptKey, Resource: "ca", Command: adoption, Required: 1,
+		Requester: k.Owner().Subject.ID, Reason: "test", State: entity.ApprovalPending,
+		CreatedAt: now, ExpiresAt: now + time.Hour.Milliseconds(),
+	}})
+
+	k.share.down.Store(true)
+	k.coldStart()
+
+	_, err = k.Engine.Tenants.DecideApproval(t.Context(), approver, "approval_1", true, "")
+	k.WantRejected(err, fault.Conflict, "have it made again")
+	k.Check(testbed.Second(k.Engine.Tenants.DecideApproval(t.Context(), approver, "approval_1", false, "outdated")))
 }

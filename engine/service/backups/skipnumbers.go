@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
@@ -44,22 +45,43 @@ func canRenumber(cmd command.Command) bool {
 
 // takesNumber reports whether a command adds a version, or approves a command that does.
 func (s *Service) takesNumber(cmd command.Command) bool {
-	step, _ := command.Unwrap(cmd) // the state machine rejects a malformed command
+	return command.TakesVersionNumber(s.stepOf(cmd)) || s.firstNumber(cmd) != 0
+}
+
+// stepOf returns the command that cmd wraps or approves, or else cmd. It may return nil for a malformed command, which
+// the state machine rejects.
+func (s *Service) stepOf(cmd command.Command) command.Command {
+	step, _ := command.Unwrap(cmd)
 	decision, decides := step.(command.DecideApproval)
-	if !decides {
-		return command.TakesVersionNumber(step) || s.firstNumber(step) != 0
+	if !decides || !decision.Decision.Approve {
+		return step
 	}
 
 	request := s.store.View().Tenant(decision.Tenant).Approval(decision.ID)
 	if request == nil || request.State != entity.ApprovalPending {
-		return false
+		return step
 	}
 
 	step, _ = command.Decode(request.Command)
-	return command.TakesVersionNumber(step)
+	return step
 }
 
-// firstNumber is command.FirstNumber for a command that may be wrapped. It returns 0 if the cluster's protocol version
+// checkFirstNumber rejects a command that starts a name at a number that lost writes may have used.
+func (s *Service) checkFirstNumber(cmd command.Command) error {
+	first := s.firstNumber(cmd)
+	if first == 0 || first > s.reservedForNewNames() {
+		return nil
+	}
+
+	step, _ := command.Unwrap(cmd)
+	if _, approves := step.(command.DecideApproval); approves {
+		return fault.New(fault.Conflict, "engine.approval", "lost writes may have used the version number that this "+
+			"request would take; reject the request, and have it made again")
+	}
+	return usecase.ErrNumbersSkipped
+}
+
+// firstNumber is command.FirstNumber for a command that may be wrapped or approved. It returns 0 if the cluster's protocol version
 // starts every name at 1.
 func (s *Service) firstNumber(cmd command.Command) uint32 {
 	cluster := s.store.View().Cluster()
@@ -67,8 +89,7 @@ func (s *Service) firstNumber(cmd command.Command) uint32 {
 		return 0
 	}
 
-	step, _ := command.Unwrap(cmd) // the state machine rejects a malformed command
-	return command.FirstNumber(step)
+	return command.FirstNumber(s.stepOf(cmd))
 }
 
 // reservedForNewNames implements usecase.Base.ReservedForNewNames. A fork reserves numbers only in the keys and secrets

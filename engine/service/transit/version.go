@@ -47,10 +47,14 @@ func (n requestedVersion) Version(p *keyuse.Plan) (v *keys.Version, err error) {
 // olderVersion returns the version with a number other than the active one's, if it may protect new data.
 func olderVersion(p *keyuse.Plan, number uint32) (*keys.Version, error) {
 	key := p.TransitKey()
+	first := key.FirstAbove(p.Tenant, number)
+
 	v, err := p.LookupVersion(number)
 	switch {
 	case number > p.Active.Number:
 		return nil, unselectable(number, fmt.Sprintf("the latest key version is %d", p.Active.Number))
+	case err != nil && first != 0:
+		return nil, unselectable(number, fmt.Sprintf("the key's first version is %d", first))
 	case err != nil:
 		return nil, unselectable(number, "it is not usable, or is below min_encryption_version or min_decryption_version").
 			ForKey(fault.KeyOf(err))
