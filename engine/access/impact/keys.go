@@ -244,7 +244,13 @@ func (f *Facts) activeVersionEffects(v *keys.Version) []Effect {
 	if active != v.ID {
 		return nil
 	}
-	return []Effect{effect("This is the active version of %s, which cannot protect new data until it is rotated.", of)}
+
+	effects := []Effect{effect("This is the active version of %s, which cannot protect new data until it is rotated.", of)}
+	if last := entity.LastLookup(f.Tenant, v); last != 0 {
+		effects = append(effects, volatileEffect("", "Lookups that use it will fail, so applications cannot find rows by "+
+			"their HMACs or convergent ciphertexts. The last one was on %s.", time.UnixMilli(last).UTC().Format(time.DateOnly)))
+	}
+	return effects
 }
 
 // dataLossEffect describes the data loss from destroying key versions.
