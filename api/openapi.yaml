@@ -10769,10 +10769,15 @@ components:
       type: object
       description: The PEM and JWK forms are absent where no standard defines them.
       additionalProperties: false
-      required: [key_id, version, algorithm, public_key]
+      required: [key_id, version, previous_version, algorithm, public_key]
       properties:
         key_id: { $ref: "#/components/schemas/KeyID" }
         version: { $ref: "#/components/schemas/Version" }
+        previous_version:
+          type: integer
+          format: uint32
+          minimum: 0
+          description: The next lower version that has a public key, or 0. A recovery leaves gaps in the numbers.
         algorithm: { type: string }
         public_key: { $ref: "#/components/schemas/Binary", description: The public key in the algorithm's native encoding. }
         pem: { type: string, description: The PEM SubjectPublicKeyInfo. Absent if no standard defines one for the algorithm. }

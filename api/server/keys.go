@@ -130,7 +130,7 @@ func (s *Server) getPublicKey(x *exchange) error {
 	}
 	for _, v := range info.Versions {
 		if v.Number == number || number == 0 && v.ID == info.Record.ActiveKey {
-			return x.respondPublicKey(v)
+			return x.respondPublicKey(v, previousPublicVersion(info.Versions, v.Number))
 		}
 	}
 	return fault.New(fault.NotFound, "api.key", "key version not found")
@@ -156,11 +156,23 @@ func parseVersionQuery(query string) (uint32, error) {
 	return uint32(n), nil
 }
 
-func (x *exchange) respondPublicKey(v *keys.Version) error {
+// previousPublicVersion returns the highest number below the given one whose version has a public key, or 0.
+func previousPublicVersion(versions []*keys.Version, number uint32) (previous uint32) {
+	for _, v := range versions {
+		if v.Number < number && len(v.Public) > 0 {
+			previous = max(previous, v.Number)
+		}
+	}
+	return previous
+}
+
+func (x *exchange) respondPublicKey(v *keys.Version, previous uint32) error {
 	if len(v.Public) == 0 {
 		return fault.New(fault.NotFound, "api.key", "a symmetric key has no public key")
 	}
-	resp := wire.PublicKeyResponse{KeyID: v.ID, Version: v.Number, Algorithm: string(v.Algorithm), PublicKey: v.Public}
+	resp := wire.PublicKeyResponse{
+		KeyID: v.ID, Version: v.Number, PreviousVersion: previous, Algorithm: string(v.Algorithm), PublicKey: v.Public,
+	}
 	// keyenc.PEM and keyenc.JWK return fault.Malformed if the format does not support the key's algorithm.
 	text, err := keyenc.PEM(v.Algorithm, v.Public)
 	if err != nil && fault.Of(err) != fault.Malformed {

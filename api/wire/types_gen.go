@@ -914,9 +914,11 @@ type KeysResponse struct {
 // The PEM and JWK forms are absent where no standard defines them.
 type PublicKeyResponse struct {
 	// The key version ID.
-	KeyID     string `json:"key_id"`
-	Version   uint32 `json:"version"`
-	Algorithm string `json:"algorithm"`
+	KeyID   string `json:"key_id"`
+	Version uint32 `json:"version"`
+	// The next lower version that has a public key, or 0. A recovery leaves gaps in the numbers.
+	PreviousVersion uint32 `json:"previous_version"`
+	Algorithm       string `json:"algorithm"`
 	// The public key in the algorithm's native encoding.
 	PublicKey []byte `json:"public_key"`
 	// The PEM SubjectPublicKeyInfo. Absent if no standard defines one for the algorithm.

@@ -5,7 +5,7 @@ import base64
 import json
 import subprocess
 from pathlib import Path
-from typing import Any, AsyncIterator, Awaitable, Dict, Iterator
+from typing import Any, AsyncIterator, Awaitable, Dict, Generator, Iterator
 
 import pytest
 from cryptography.hazmat.primitives import hashes, serialization
@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.asymmetric.padding import MGF1, PSS, PKCS1v1
 
 import cryptoserve_appliance
 from cryptoserve_appliance import AsyncCryptoServe, CryptoServe, CryptoServeError, calls, fields, forms, operations
+from cryptoserve_appliance.protocol import Protocol
 from cryptoserve_appliance.server_warnings import MAX_WARNINGS, WarningLog
 
 from .conftest import PROGRAMS, Node
@@ -234,6 +235,7 @@ def test_public_key_is_honored(node: Node, crypto: CryptoServe) -> None:
         owner.send(calls.create_key({"name": "letters", "context": CONTEXT, "algorithm": "Ed25519"}))
         old, signature = crypto.send(calls.public_key("letters"))["pem"], crypto.sign(DATA, "letters")
         owner.send(calls.rotate_key("letters"))
+    assert crypto.send(calls.public_key("letters"))["previous_version"] == 1
     body = "".join(old.splitlines()[1:-1])
     spellings: Any = [old, old.encode(), body, base64.b64decode(body), base64.b64decode(body)[-32:], ""]
     assert all(crypto.verify_signature(DATA, signature, "letters", spelling) for spelling in spellings)
@@ -241,6 +243,23 @@ def test_public_key_is_honored(node: Node, crypto: CryptoServe) -> None:
     for garbage in ("garbage", " "):
         with pytest.raises(CryptoServeError, match="not a public key of letters"):
             crypto.verify_signature(DATA, signature, "letters", garbage)
+
+
+def test_public_key_search_skips_missing_versions(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A recovery leaves large gaps in the version numbers, which cost no requests."""
+    versions = [
+        {"version": 90_000, "previous_version": 40_000, "public_key": "new"},
+        {"version": 40_000, "previous_version": 0, "public_key": "old"},
+    ]
+
+    def call(*_: Any) -> Generator[Any, None, Any]:
+        yield from ()
+        return versions.pop(0)
+
+    monkeypatch.setattr(Protocol, "call", call)
+    with pytest.raises(CryptoServeError, match="not a public key of letters"):
+        crypto.verify_signature(DATA, b"signature", "letters", "other")
+    assert not versions
 
 
 @pytest.mark.parametrize("algorithm", ["RSA-2048", "ECDSA-P256", "Ed25519"])

@@ -379,12 +379,16 @@ class Operations:
         text = public_key.decode("latin-1") if isinstance(public_key, bytes) else public_key
         wanted = {_unarmored(text), text_of(public_key) if isinstance(public_key, bytes) else ""} - {""}
         known = active = yield from self.protocol.call(calls.public_key(key))
-        for version in range(active["version"], 0, -1):
+        version = active["version"]
+        while version > 0:
+            previous = version - 1  # a 1.6.0 node does not name it
             with suppress(KeyStateError, NotFoundError):  # the version was destroyed
                 if version != active["version"]:
                     known = yield from self.protocol.call(calls.public_key(key, version=version))
                 if wanted & {known["public_key"], _unarmored(known.get("pem", ""))}:
                     return known["key_id"]
+                previous = known.get("previous_version", previous)
+            version = previous
         raise CryptoServeError(f"public_key is not a public key of {key}", hint="pass that key's PEM, or omit it")
 
 

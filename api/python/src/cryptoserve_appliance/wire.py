@@ -546,6 +546,7 @@ class KeysResponse(TypedDict):
 class PublicKeyResponse(TypedDict):
     key_id: str
     version: int
+    previous_version: int
     algorithm: str
     public_key: str
     pem: NotRequired[str]
