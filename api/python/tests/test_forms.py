@@ -256,8 +256,8 @@ def test_public_key_search_skips_missing_versions(crypto: CryptoServe, monkeypat
         yield from ()
         return versions.pop(0)
 
-    monkeypatch.setattr(Protocol, "call", call)
-    with pytest.raises(CryptoServeError, match="not a public key of letters"):
+    with monkeypatch.context() as patch, pytest.raises(CryptoServeError, match="not a public key of letters"):
+        patch.setattr(Protocol, "call", call)
         crypto.verify_signature(DATA, b"signature", "letters", "other")
     assert not versions
 
