@@ -8301,7 +8301,8 @@ paths:
       description: >-
         Every reachable node validates the change first. Returns 400 if one rejects a setting, or if the change would
         lock out the caller or all operators. Returns 409 if a warning requires confirm and it is not set; warnings that
-        only describe an effect do not. Under dual
+        only describe an effect do not. Also returns 409 if the change has risks, such as a removed backup target or a
+        failed server check, and force is not set. Under dual
         control, the change stays pending for one day, until a second operator approves it or sends the same request; it
         replaces the caller's own pending change, with a warning. Returns 409 if another operator's change is pending.
         The sections sign_in, workload_identity and audit, and moving the audit
@@ -8379,7 +8380,8 @@ paths:
       operationId: approveClusterSettings
       summary: Approves a pending change of the cluster settings
       description: >-
-        The caller must be independent of the requester. The nodes validate the change again.
+        The caller must be independent of the requester. The nodes validate the change again. Approving a forced request
+        accepts its risks; a request that has risks and was not forced returns 409.
       tags: [cluster]
       x-roles: [operator]
       x-states: [operational, degraded]
@@ -14910,6 +14912,7 @@ components:
           description: "If given, the request fails unless this is the current revision."
         dry_run: { type: boolean, description: "Validate and describe the change without making it." }
         confirm: { type: boolean, description: "Accept the warnings that a dry run returns." }
+        force: { type: boolean, description: "Accept the risks that a dry run returns." }
     AdoptClusterSettingsRequest:
       type: object
       additionalProperties: false
@@ -14925,6 +14928,7 @@ components:
           description: "If given, the request fails unless this is the current revision."
         dry_run: { type: boolean, description: "Validate and describe the change without making it." }
         confirm: { type: boolean, description: "Accept the warnings that a dry run returns." }
+        force: { type: boolean, description: "Accept the risks that a dry run returns." }
     ApproveClusterSettingsRequest:
       type: object
       additionalProperties: false
@@ -14962,6 +14966,10 @@ components:
           type: array
           items: { type: string }
           description: "Consequences to review. Only some require confirm; without it, the request then returns 409."
+        risks:
+          type: array
+          items: { type: string }
+          description: "Why the change needs force, such as a removed backup target. Without it, the request returns 409."
         needs_approval:
           type: boolean
           description: "The change takes effect only when a second operator approves it."

@@ -2783,10 +2783,12 @@ func (c *Client) ClusterSettings(ctx context.Context) (wire.ClusterSettings, err
 //
 // Every reachable node validates the change first. Returns 400 if one rejects a setting, or if the change would
 // lock out the caller or all operators. Returns 409 if a warning requires confirm and it is not set; warnings that
-// only describe an effect do not. Under dual control, the change stays pending for one day, until a second operator
-// approves it or sends the same request; it replaces the caller's own pending change, with a warning. Returns 409
-// if another operator's change is pending. The sections sign_in, workload_identity and audit, and moving the audit
-// archive's target, also require the owner role. Returns 403 if a provider lacks its tenant's consent.
+// only describe an effect do not. Also returns 409 if the change has risks, such as a removed backup target or a
+// failed server check, and force is not set. Under dual control, the change stays pending for one day, until a
+// second operator approves it or sends the same request; it replaces the caller's own pending change, with a
+// warning. Returns 409 if another operator's change is pending. The sections sign_in, workload_identity and audit,
+// and moving the audit archive's target, also require the owner role. Returns 403 if a provider lacks its tenant's
+// consent.
 //
 // It calls PATCH /api/v1/cluster/settings. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ChangeClusterSettings(ctx context.Context, req wire.ChangeClusterSettingsRequest) (wire.ClusterSettingsChange, error) {
@@ -2815,7 +2817,8 @@ func (c *Client) AdoptClusterSettings(ctx context.Context, req wire.AdoptCluster
 
 // ApproveClusterSettings approves a pending change of the cluster settings.
 //
-// The caller must be independent of the requester. The nodes validate the change again.
+// The caller must be independent of the requester. The nodes validate the change again. Approving a forced request
+// accepts its risks; a request that has risks and was not forced returns 409.
 //
 // It calls POST /api/v1/cluster/settings/approve. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ApproveClusterSettings(ctx context.Context, req wire.ApproveClusterSettingsRequest) (wire.ClusterSettingsChange, error) {

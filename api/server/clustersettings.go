@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/service/settings"
@@ -92,11 +93,13 @@ func wireNodeValues(values map[string]string) (list []wire.SettingFromSetup) {
 }
 
 func (s *Server) changeClusterSettings(x *exchange, in *wire.ChangeClusterSettingsRequest) error {
+	x.call.Force = in.Force
 	return respondAs(x, wireSettingsChange)(s.config.Engine.Settings.ChangeClusterSettings(x.r.Context(), &x.call, in.Set, in.Unset,
 		settingsOptions(in.Revision, in.DryRun, in.Confirm)))
 }
 
 func (s *Server) adoptClusterSettings(x *exchange, in *wire.AdoptClusterSettingsRequest) error {
+	x.call.Force = in.Force
 	return respondAs(x, wireSettingsChange)(s.config.Engine.Settings.AdoptClusterSettings(x.r.Context(), &x.call, in.Node,
 		settingsOptions(in.Revision, in.DryRun, in.Confirm)))
 }
@@ -125,6 +128,9 @@ func wireSettingsChange(c *settings.SettingsChange) wire.ClusterSettingsChange {
 		Outcome: string(c.Outcome), Revision: wireRevision(c.Revision), Changes: wireFieldChanges(c.Changes),
 		Warnings: c.Warnings, NeedsApproval: c.NeedsApproval, Approvers: c.Approvers, Request: c.Request, Skipped: c.Skipped,
 		Effects: c.Effects,
+	}
+	for _, risk := range c.Risks {
+		out.Risks = append(out.Risks, loss.Risks{risk}.String())
 	}
 	for _, n := range c.Nodes {
 		node := wire.NodeSettingsCheck{

@@ -51,6 +51,14 @@ func (c *ClusterSettingsChange) describeProbes(selected func(result string) bool
 	return lines
 }
 
+// OpenRisks returns the risks of a previewed change. Those of any other outcome were already accepted.
+func (c *ClusterSettingsChange) OpenRisks() []string {
+	if c.Outcome != "planned" {
+		return nil
+	}
+	return c.Risks
+}
+
 // OtherEffects returns the effects that are not among the warnings.
 func (c *ClusterSettingsChange) OtherEffects() []string {
 	return slices.DeleteFunc(slices.Clone(c.Effects), func(e string) bool { return slices.Contains(c.Warnings, e) })

@@ -222,8 +222,8 @@ fields:
   FinaliseRequest: {version: uint32}
   FinaliseResponse: {command_version: uint32}
   RotateMasterKeyRequest: {generation: uint32}
-  ChangeClusterSettingsRequest: {revision: "*uint32 omitzero", dry_run: omitzero, confirm: omitzero}
-  AdoptClusterSettingsRequest: {revision: "*uint32 omitzero", dry_run: omitzero, confirm: omitzero}
+  ChangeClusterSettingsRequest: {revision: "*uint32 omitzero", dry_run: omitzero, confirm: omitzero, force: omitzero}
+  AdoptClusterSettingsRequest: {revision: "*uint32 omitzero", dry_run: omitzero, confirm: omitzero, force: omitzero}
   ApproveClusterSettingsRequest: {dry_run: omitzero, confirm: omitzero}
   SwitchoverRequest: {ignore_settings: omitzero}
   WaiveStandbysRequest: {generation: uint32}

@@ -4933,6 +4933,8 @@ type ChangeClusterSettingsRequest struct {
 	DryRun bool `json:"dry_run,omitzero"`
 	// Accept the warnings that a dry run returns.
 	Confirm bool `json:"confirm,omitzero"`
+	// Accept the risks that a dry run returns.
+	Force bool `json:"force,omitzero"`
 }
 
 // AdoptClusterSettingsRequest is the request body of POST /api/v1/cluster/settings/adopt.
@@ -4945,6 +4947,8 @@ type AdoptClusterSettingsRequest struct {
 	DryRun bool `json:"dry_run,omitzero"`
 	// Accept the warnings that a dry run returns.
 	Confirm bool `json:"confirm,omitzero"`
+	// Accept the risks that a dry run returns.
+	Force bool `json:"force,omitzero"`
 }
 
 // ApproveClusterSettingsRequest is the request body of POST /api/v1/cluster/settings/approve.
@@ -4974,6 +4978,8 @@ type ClusterSettingsChange struct {
 	Effects []string `json:"effects,omitempty"`
 	// Consequences to review. Only some require confirm; without it, the request then returns 409.
 	Warnings []string `json:"warnings,omitempty"`
+	// Why the change needs force, such as a removed backup target. Without it, the request returns 409.
+	Risks []string `json:"risks,omitempty"`
 	// The change takes effect only when a second operator approves it.
 	NeedsApproval bool `json:"needs_approval"`
 	// The names of the operators who can approve the change.

@@ -166,6 +166,15 @@ func settingsOptionFields(*request, string) ([]field, error) {
 	}, nil
 }
 
+// settingsRisks is the forceField condition of a change of the cluster settings.
+const settingsRisks = "the change has risks, such as a removed backup target or a failed check"
+
+// settingsRequestFields returns the options of a new change, which unlike an approval can be forced.
+func settingsRequestFields(v *request, target string) ([]field, error) {
+	options, err := settingsOptionFields(v, target)
+	return append(options, forceField(settingsRisks)), err
+}
+
 var clusterSettingsOperations = []*operation{
 	{
 		name: "change-cluster-settings", permission: rbac.ChangeClusterSettings, label: "Edit as YAML", button: "Save",
@@ -176,7 +185,7 @@ var clusterSettingsOperations = []*operation{
 			if err != nil {
 				return nil, err
 			}
-			options, err := settingsOptionFields(v, target)
+			options, err := settingsRequestFields(v, target)
 			return append([]field{{
 				Name: settingsField, Label: "Settings", Kind: textareaField, Value: settingsYAML(&s),
 				Help: "YAML with the keys of the configuration file, such as “vault.enabled: true”. Delete a key to " +
@@ -196,7 +205,7 @@ var clusterSettingsOperations = []*operation{
 				"A node's file still takes precedence. Remove the adopted keys from each node's file, and reload the node.",
 			}, nil
 		},
-		fields: settingsOptionFields, deletes: adoptedSettingsDelete,
+		fields: settingsRequestFields, deletes: adoptedSettingsDelete,
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			s, err := v.api.ClusterSettings(v.ctx)
 			if err != nil {
@@ -204,7 +213,7 @@ var clusterSettingsOperations = []*operation{
 			}
 
 			result, err := v.api.AdoptClusterSettings(v.ctx, wire.AdoptClusterSettingsRequest{
-				Node: id, DryRun: f.checked(previewField), Confirm: f.checked(warningsField),
+				Node: id, DryRun: f.checked(previewField), Confirm: f.checked(warningsField), Force: f.forced(),
 			})
 			showEffectiveValues(&s, result.Changes)
 			return settingsOutcome(result, err)
@@ -260,6 +269,7 @@ func changeClusterSettings(v *request, _ string, f formValues) (outcome, error) 
 	}
 	change := wire.ChangeClusterSettingsRequest{
 		Set: values, Revision: &s.Revision, DryRun: f.checked(previewField), Confirm: f.checked(warningsField),
+		Force: f.forced(),
 	}
 	for key := range s.Values {
 		if _, kept := values[key]; !kept {
@@ -339,6 +349,9 @@ func settingsResult(c *wire.ClusterSettingsChange) alert {
 		result.Lines = append(result.Lines, sentence("not checked: "+line))
 	}
 	result.Lines = slices.Concat(result.Lines, c.OtherEffects(), c.Warnings)
+	for _, risk := range c.OpenRisks() {
+		result.Lines = append(result.Lines, sentence("needs forcing: "+risk))
+	}
 	for _, note := range c.Notes() {
 		result.Lines = append(result.Lines, sentence(note))
 	}

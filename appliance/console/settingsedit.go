@@ -42,6 +42,7 @@ type settingsEditor struct {
 	tested  string            // digest of the change that the page previews
 	deletes bool              // that change deletes data
 	warned  bool              // that change may have warnings
+	risky   bool              // that change may need forcing
 
 	newSecret bool // a secret was typed, so no test has used it
 }
@@ -142,10 +143,12 @@ func submitSettings(v *request) (*page, error) {
 	untested := e.input.Get(testedField) != tested || e.newSecret
 	change.DryRun = !e.input.Has(saveButton) || untested || replaces != nil && !e.input.checked(warningsField)
 	change.Confirm = !change.DryRun && e.input.checked(warningsField)
+	change.Force = !change.DryRun && e.input.forced()
 	result, err := v.api.ChangeClusterSettings(v.ctx, change)
 	if err != nil {
 		if !change.DryRun {
 			e.tested, e.warned = tested, true
+			e.risky = errors.Is(err, client.ErrConflict)
 			e.deletes = e.input.checked(deletesField)
 		}
 		return e.rejectedPage(err)
@@ -158,7 +161,9 @@ func submitSettings(v *request) (*page, error) {
 	}
 	e.tested, e.warned = tested, len(result.Warnings) > 0 || replaces != nil
 	e.deletes = slices.ContainsFunc(result.Changes, deletesData)
-	e.input.Del(warningsField) // the warnings may be new
+	e.risky = len(result.Risks) > 0
+	e.input.Del(warningsField) // the warnings and risks may be new
+	e.input.Del(forceName)
 	sections := previewSections(&result)
 	if replaces != nil {
 		sections[0].Alerts = append(sections[0].Alerts, *replaces)

@@ -27,6 +27,7 @@ type settingsForm struct {
 	ReadOnly       bool
 	Remove         bool
 	Warnings       *field // the checkbox that accepts them
+	Force          *field // the checkbox that accepts the risks
 }
 
 // settingField is an input of a settingsForm.
@@ -98,6 +99,9 @@ func (e *settingsEditor) page(why *alert, sections ...section) *page {
 	}
 	if e.warned {
 		form.Warnings = e.checkbox(warningsField, "Proceed despite warnings")
+	}
+	if e.risky {
+		form.Force = e.checkbox(forceName, forceField(settingsRisks).Label)
 	}
 	e.addFields(form)
 	for _, f := range e.group.Settings() {

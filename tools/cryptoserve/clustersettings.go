@@ -54,7 +54,7 @@ A node's file still wins afterward. Remove the adopted keys from each node's fil
 			}
 			return func(c *client.Client, ctx context.Context, o settingsOptions) (wire.ClusterSettingsChange, error) {
 				return c.AdoptClusterSettings(ctx, wire.AdoptClusterSettingsRequest{
-					Node: args[0], Revision: o.revision, DryRun: o.dryRun, Confirm: o.confirm,
+					Node: args[0], Revision: o.revision, DryRun: o.dryRun, Confirm: o.confirm, Force: o.force,
 				})
 			}, nil
 		}),
@@ -146,8 +146,8 @@ of 'cryptoserve cluster settings show --yaml'.`,
 
 // settingsOptions are the fields that the requests for a change have in common.
 type settingsOptions struct {
-	revision        *uint32
-	dryRun, confirm bool
+	revision               *uint32
+	dryRun, confirm, force bool
 }
 
 // settingsRequest sends a change of the cluster settings.
@@ -160,7 +160,7 @@ func changeSettings(set clustersettings.Values, unset []string) settingsRequest 
 			return wire.ClusterSettingsChange{Outcome: "unchanged", Revision: s.Revision, Changes: []wire.SettingChange{}}, err
 		}
 		return c.ChangeClusterSettings(ctx, wire.ChangeClusterSettingsRequest{
-			Set: set, Unset: unset, Revision: o.revision, DryRun: o.dryRun, Confirm: o.confirm,
+			Set: set, Unset: unset, Revision: o.revision, DryRun: o.dryRun, Confirm: o.confirm, Force: o.force,
 		})
 	}
 }
@@ -180,6 +180,10 @@ func (a *app) settingsChangeCommand(
 	var o settingsOptions
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "validate the change on every node and print it, without making it")
 	cmd.Flags().BoolVar(&o.confirm, "yes", false, "accept the change's warnings")
+	if cmd.Name() != "approve" { // only the requester can force a change
+		addForceFlag(cmd, &o.force, "the change has risks, such as a removed backup target or a failed check")
+	}
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		request, err := prepare(cmd, args)
 		if err != nil {
@@ -197,7 +201,7 @@ func (a *app) sendSettings(ctx context.Context, request settingsRequest, o setti
 
 	change, err := call(ctx, a, withArg(request, o))
 	if errors.Is(err, client.ErrConflict) && !o.confirm && !o.dryRun {
-		change, err = a.confirmSettings(ctx, request, err)
+		change, err = a.confirmSettings(ctx, request, o.force, err)
 	}
 	if err != nil {
 		return err
@@ -226,12 +230,16 @@ func withPreviousValues(request settingsRequest) settingsRequest {
 
 // confirmSettings repeats a request that failed with a conflict, if it has warnings and the user accepts them.
 func (a *app) confirmSettings(
-	ctx context.Context, request settingsRequest, conflict error,
+	ctx context.Context, request settingsRequest, force bool, conflict error,
 ) (none wire.ClusterSettingsChange, _ error) {
-	plan, err := call(ctx, a, withArg(request, settingsOptions{dryRun: true}))
+	plan, err := call(ctx, a, withArg(request, settingsOptions{dryRun: true, force: force}))
 	if err != nil || len(plan.Warnings) == 0 {
 		return none, conflict
 	}
+	if needsForce := len(plan.Risks) > 0 && !force; needsForce { // confirming would not help
+		return none, conflict
+	}
+
 	if !isTerminal(a.stdin) {
 		return none, &hintError{err: conflict, hint: "to accept this, repeat the command with --yes"}
 	}
@@ -239,7 +247,7 @@ func (a *app) confirmSettings(
 	if err := a.promptForWord(ctx, "yes"); err != nil {
 		return none, err
 	}
-	return call(ctx, a, withArg(request, settingsOptions{revision: &plan.Revision, confirm: true}))
+	return call(ctx, a, withArg(request, settingsOptions{revision: &plan.Revision, confirm: true, force: force}))
 }
 
 // writeTables writes the tables that have rows, each aligned by itself, with a blank line between them.
@@ -368,6 +376,7 @@ func settingsChangeView(c *wire.ClusterSettingsChange) []table {
 	return []table{
 		settingChangesView(c.Changes),
 		table{}.addAll("CHECK FAILED", c.FailedChecks()).addAll("NOT CHECKED", c.SkippedChecks()),
-		result.addAll("effect", c.OtherEffects()).addAll("warning", c.Warnings).addAll("note", c.Notes()),
+		result.addAll("effect", c.OtherEffects()).addAll("warning", c.Warnings).addAll("needs --force", c.OpenRisks()).
+			addAll("note", c.Notes()),
 	}
 }

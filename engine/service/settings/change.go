@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
@@ -49,6 +50,7 @@ type SettingsChange struct {
 	Changes  []clustersettings.FieldChange
 	Effects  []string // whom it admits, where it sends data, and what it weakens or hides
 	Warnings []string
+	Risks    loss.Risks // why it needs forcing
 	// NeedsApproval reports whether the change takes effect only when one of Approvers approves it. Request is its ID
 	// once it is pending.
 	NeedsApproval bool
@@ -68,6 +70,8 @@ type settingsProposal struct {
 	request *entity.SettingsRequest
 	// advisories are warnings that need no confirmation, because released clients make such a change without one.
 	advisories []string
+	// forced reports whether the caller overrides the loss guard.
+	forced bool
 	SettingsChange
 }
 
@@ -155,7 +159,7 @@ func (s *Service) changeSettings(
 	if err != nil {
 		return nil, s.base.Finish(c, &r, err)
 	}
-	p := &settingsProposal{requester: user}
+	p := &settingsProposal{requester: user, forced: c.Force}
 	err = s.prepareSettings(ctx, p, o.Revision, propose)
 	r.Resource = strings.Join(p.keys, ",")
 	if err == nil {
@@ -170,6 +174,13 @@ func (s *Service) changeSettings(
 		s.probeOnMembers(ctx, p)
 		err = s.base.RecheckUser(c, action) // so does a silent server
 	}
+	if err == nil && len(p.keys) > 0 {
+		p.Risks = s.settingsRisks(p)
+	}
+	if err == nil && !o.DryRun && p.Request == "" {
+		err = p.rejectRisks(c, action)
+	}
+
 	switch {
 	case err != nil:
 	case len(p.keys) == 0:
@@ -327,6 +338,9 @@ func (s *Service) settingsCommand(
 		return command.SetClusterSettings{Settings: *settings}, nil
 	}
 	p.Request = "settings_" + usecase.RandomID()
+	if p.forced {
+		p.Request += forcedSuffix
+	}
 	return command.RequestClusterSettings{Request: entity.SettingsRequest{
 		ID: p.Request, Settings: *settings, UserRevision: user.Revision,
 		ExpiresAt: settings.ChangedAt + settingsRequestLifetime.Milliseconds(),

@@ -78,15 +78,9 @@ var declarations = map[string]declaration{
 
 // effectsOf returns the effects of a change. It also considers the configuration of each node that reports its own.
 func effectsOf(view usecase.View, before, next clustersettings.Values, checks []NodeCheck) (list []effect) {
-	with := func(values, own clustersettings.Values) clustersettings.Values {
-		merged := clustersettings.Values{}
-		maps.Copy(merged, values)
-		maps.Copy(merged, own)
-		return merged
-	}
 	for _, key := range slices.DeleteFunc(before.Changed(next), clustersettings.IsQuota) {
 		for _, n := range append([]NodeCheck{{}}, checks...) {
-			for _, e := range declarations[key](transition{view, key, with(before, n.Before), with(next, n.After)}) {
+			for _, e := range declarations[key](transition{view, key, overlay(before, n.Before), overlay(next, n.After)}) {
 				if e.part = cmp.Or(e.part, key); !slices.ContainsFunc(list, func(o effect) bool { return o.text == e.text }) {
 					list = append(list, e)
 				}
@@ -94,6 +88,14 @@ func effectsOf(view usecase.View, before, next clustersettings.Values, checks []
 		}
 	}
 	return list
+}
+
+// overlay returns the cluster's values, replaced by those that a node reports.
+func overlay(values, own clustersettings.Values) clustersettings.Values {
+	merged := clustersettings.Values{}
+	maps.Copy(merged, values)
+	maps.Copy(merged, own)
+	return merged
 }
 
 func textsOf(effects []effect) (texts []string) {

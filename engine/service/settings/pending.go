@@ -28,8 +28,10 @@ func (s *Service) meetRequest(
 		return err
 	}
 	differs := len(requested.Changed(p.next)) > 0
+	addsForce := p.forced && !isForced(r)
+
 	switch {
-	case differs && r.Settings.ChangedBy == user.ID:
+	case (differs || addsForce) && r.Settings.ChangedBy == user.ID:
 		p.advisories = append(p.advisories, "This change replaces the pending "+pending+".")
 		if p.NeedsApproval, p.Approvers = true, s.secondApprovers(view, user); len(p.Approvers) == 0 {
 			return nodes.SecondApproverError(rule, user, "a change of the cluster settings", "")

@@ -12,8 +12,8 @@ import (
 // ProbeWait is how long a change waits for the members' probes.
 const ProbeWait = clustersettings.ProbeTimeout + time.Second
 
-// probeOnMembers has the members contact the servers that a valid, authorized proposal adds or changes. The results
-// never block the change, because a server may be down or not installed yet.
+// probeOnMembers has the members contact the servers that a valid, authorized proposal adds or changes. A failure
+// is a risk that can be forced, because a server may be down or not installed yet.
 func (s *Service) probeOnMembers(ctx context.Context, p *settingsProposal) {
 	var parts []string
 	var withheld []clustersettings.Probe

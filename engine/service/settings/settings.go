@@ -158,6 +158,10 @@ func (s *Service) describeRequest(
 		Changes: current.Diff(next), Approvers: s.secondApprovers(view, requester),
 		Effects: textsOf(effectsOf(view, current, next, nil)),
 	}
+	if isForced(r) {
+		p.Effects = append(p.Effects, forcedEffect)
+	}
+
 	for _, revision := range r.Settings.SecretRevisions {
 		listed := slices.ContainsFunc(p.Changes, func(c clustersettings.FieldChange) bool { return c.Field == revision.Field })
 		if revision.Revision == r.Settings.Revision && !listed {

@@ -3114,6 +3114,7 @@ class ChangeClusterSettingsRequest(TypedDict):
     revision: NotRequired[int]
     dry_run: NotRequired[bool]
     confirm: NotRequired[bool]
+    force: NotRequired[bool]
 
 
 class AdoptClusterSettingsRequest(TypedDict):
@@ -3121,6 +3122,7 @@ class AdoptClusterSettingsRequest(TypedDict):
     revision: NotRequired[int]
     dry_run: NotRequired[bool]
     confirm: NotRequired[bool]
+    force: NotRequired[bool]
 
 
 class ApproveClusterSettingsRequest(TypedDict):
@@ -3139,6 +3141,7 @@ class ClusterSettingsChange(TypedDict):
     changes: list[SettingChange]
     effects: NotRequired[list[str]]
     warnings: NotRequired[list[str]]
+    risks: NotRequired[list[str]]
     needs_approval: bool
     approvers: NotRequired[list[str]]
     request: NotRequired[str]
