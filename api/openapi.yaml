@@ -4501,7 +4501,10 @@ paths:
   /api/v1/applications/{application}/tokens/revoke:
     post:
       operationId: revokeTokens
-      summary: Revokes all tokens of an application
+      summary: Revokes all credentials of an application
+      description: >-
+        Revokes its tokens, secret IDs, client keys, workload bindings, client certificate and self-managed key. The
+        application keeps its grants.
       tags: [applications]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -4512,10 +4515,10 @@ paths:
         required: false
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/Empty" }
+            schema: { $ref: "#/components/schemas/RevokeTokensRequest" }
       responses:
         "200":
-          description: The tokens are revoked and the client keys removed. The signing key and certificate remain valid.
+          description: The credentials are revoked.
           headers:
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
@@ -5057,8 +5060,8 @@ paths:
   /api/v1/incidents/application:
     post:
       operationId: containApplication
-      summary: Revokes an application's tokens after a token is stolen
-      description: The application's key and certificate remain valid. Its clients need new tokens afterward.
+      summary: Revokes all credentials of a compromised application
+      description: This includes its client certificate and self-managed key, unless keep_keys is set.
       tags: [incidents]
       x-roles: [developer, admin, owner]
       x-states: [operational, degraded]
@@ -6399,7 +6402,7 @@ paths:
   /api/v1/users/{user}/password:
     post:
       operationId: resetPassword
-      summary: Resets another user's password and revokes their sessions
+      summary: Resets another user's password, removes their passkeys and revokes their sessions
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
@@ -11967,6 +11970,7 @@ components:
       properties:
         application: { type: string, maxLength: 128, description: The application ID. }
         disable: { type: boolean, description: Whether to also disable the application. }
+        keep_keys: { type: boolean, description: Whether the client certificate and a self-managed key remain valid. }
         plan: { $ref: "#/components/schemas/SeenPlan" }
     PersonIncident:
       type: object
@@ -11975,8 +11979,9 @@ components:
       properties:
         user: { type: string, maxLength: 128, description: "The user ID. For a deleted user, the name is also accepted." }
         left: { type: boolean, description: Whether the user has left the organization and should be disabled. }
-        revoke_applications: { type: boolean, description: "Whether to revoke the tokens, client keys and workload bindings of the applications that the user created, and those that the user issued for other applications, along with the static issuer keys that the user set." }
-        revoke_keys: { type: boolean, description: "Like revoke_applications, but also revokes client certificates and self-managed keys." }
+        revoke_applications: { type: boolean, description: "Whether to revoke all credentials of the applications that the user created, and those that the user issued for other applications, along with the static issuer keys that the user set." }
+        revoke_keys: { type: boolean, description: The same as revoke_applications without keep_keys. }
+        keep_keys: { type: boolean, description: "With revoke_applications, whether client certificates and self-managed keys remain valid." }
         hand_over_to: { type: string, maxLength: 128, description: The ID of another user who takes over the applications that this user created. }
         overlap_seconds: { type: integer, format: uint32, minimum: 0, maximum: 2592000, description: "With hand_over_to, how long the current credentials of those applications stay valid. The default, 0, sets no limit." }
         plan: { $ref: "#/components/schemas/SeenPlan" }
@@ -12790,6 +12795,11 @@ components:
             responding node. Empty if KMIP is disabled on that node.
         warnings: { type: array, items: { type: string }, description: Warnings about the client's certificate. }
         approval: { $ref: "#/components/schemas/Approval" }
+    RevokeTokensRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        keep_keys: { type: boolean, description: Whether the client certificate and a self-managed key remain valid. }
     RotateTokensRequest:
       type: object
       additionalProperties: false

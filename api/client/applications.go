@@ -11,3 +11,9 @@ import (
 func (c *Client) RotateTokens(ctx context.Context, id string, req wire.ApplicationKey) (wire.IssuedApplication, error) {
 	return c.RotateCredentials(ctx, id, wire.RotateTokensRequest{ApplicationKey: req})
 }
+
+// RevokeTokens revokes all credentials of an application. To keep its certificate or self-managed key, use
+// RevokeCredentials.
+func (c *Client) RevokeTokens(ctx context.Context, id string) error {
+	return c.RevokeCredentials(ctx, id, wire.RevokeTokensRequest{})
+}

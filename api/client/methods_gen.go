@@ -1324,14 +1324,18 @@ func (c *Client) RotateCredentials(ctx context.Context, id string, req wire.Rota
 	})
 }
 
-// RevokeTokens revokes all tokens of an application.
+// RevokeCredentials revokes all credentials of an application.
+//
+// Revokes its tokens, secret IDs, client keys, workload bindings, client certificate and self-managed key. The
+// application keeps its grants.
 //
 // It calls POST /api/v1/applications/{application}/tokens/revoke. It is not retried if the outcome of an attempt is
 // unknown.
-func (c *Client) RevokeTokens(ctx context.Context, id string) error {
+func (c *Client) RevokeCredentials(ctx context.Context, id string, req wire.RevokeTokensRequest) error {
 	_, err := call[struct{}](ctx, c, operation{
 		method:        http.MethodPost,
 		endpoint:      apiPath("applications", id, "tokens/revoke"),
+		body:          req,
 		authenticated: true,
 	})
 	return err
@@ -1546,9 +1550,9 @@ func (c *Client) RevokeToken(ctx context.Context, token string) error {
 	return err
 }
 
-// ContainApplication revokes an application's tokens after a token is stolen.
+// ContainApplication revokes all credentials of a compromised application.
 //
-// The application's key and certificate remain valid. Its clients need new tokens afterward.
+// This includes its client certificate and self-managed key, unless keep_keys is set.
 //
 // It calls POST /api/v1/incidents/application. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) ContainApplication(ctx context.Context, req wire.ApplicationIncident) (wire.IncidentPlan, error) {
@@ -2018,7 +2022,7 @@ func (c *Client) EnableUser(ctx context.Context, id string) (wire.User, error) {
 	})
 }
 
-// ResetPassword resets another user's password and revokes their sessions.
+// ResetPassword resets another user's password, removes their passkeys and revokes their sessions.
 //
 // It calls POST /api/v1/users/{user}/password.
 func (c *Client) ResetPassword(ctx context.Context, id string, req wire.PasswordRequest) error {

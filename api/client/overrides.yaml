@@ -67,6 +67,7 @@ methods:
   createTenant: {note: "If the outcome is unknown, check with Tenants whether the tenant exists, and call InviteOwner for a new invitation."}
   createApplication: {note: "If the outcome is unknown, check with Applications whether the application exists, and call RotateTokens for new tokens."}
   rotateTokens: {name: RotateCredentials}
+  revokeTokens: {name: RevokeCredentials}
   removeClientKey: {arguments: [client_key_id]}
   registerApplication: {name: Register}
   verifyToken: {arguments: [access_token]}

@@ -131,7 +131,7 @@ def call(document, types, path, method, operation):
         body = typed(types, content, name)
         if body == EMPTY:
             parts.append("{}")
-        elif body == "wire.RotateRequest":  # earlier releases took no body
+        elif body in ("wire.RotateRequest", "wire.RevokeTokensRequest"):  # earlier releases took no body
             arguments.append(f"body: Optional[{body}] = None")
             parts.append("body or {}")
         else:

@@ -35,7 +35,7 @@ func applicationRoutes(l Limits) []route {
 		getRoute(l, one+"/tokens", rbac.ReadTokens, (*Server).getApplicationTokens),
 		withSecretResponse(writeRoute(l, http.MethodPost, one+"/tokens/rotate", rbac.RotateTokens,
 			withOptionalBody((*Server).rotateTokens))),
-		writeRoute(l, http.MethodPost, one+"/tokens/revoke", rbac.RevokeTokens, withoutBody((*Server).revokeTokens)),
+		writeRoute(l, http.MethodPost, one+"/tokens/revoke", rbac.RevokeTokens, withOptionalBody((*Server).revokeTokens)),
 		withSecretResponse(writeRoute(l, http.MethodPost, one+"/client-keys", rbac.AddClientKey,
 			withBody((*Server).addClientKey))),
 		writeRoute(l, http.MethodPost, one+"/client-keys/remove", rbac.RemoveClientKey,

@@ -80,7 +80,7 @@ var applicationOperations = map[string]operation{
 			`,"keep_client_keys":true}`,
 	},
 	"revokeTokens": {
-		request: "POST " + applicationPath + "/tokens/revoke {}",
+		request: "POST " + applicationPath + `/tokens/revoke {"keep_keys":true}`,
 		then:    []string{"GET " + applicationPath + "/tokens", encryptHello},
 	},
 	"addClientKey": {request: addClientKey, then: []string{"GET " + applicationPath + "/tokens"}},

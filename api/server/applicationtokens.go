@@ -164,8 +164,9 @@ func (s *Server) rotateTokens(x *exchange, in *wire.RotateTokensRequest) error {
 	return x.respondApplicationWithTokens(app, clientKey, key.Leaf, http.StatusOK)
 }
 
-func (s *Server) revokeTokens(x *exchange) error {
-	return x.respondEmpty(s.config.Engine.Authn.RevokeTokens(x.r.Context(), &x.call, x.params.ByName("application")))
+func (s *Server) revokeTokens(x *exchange, in *wire.RevokeTokensRequest) error {
+	id := x.params.ByName("application")
+	return x.respondEmpty(s.config.Engine.Authn.RevokeTokens(x.r.Context(), &x.call, id, in.KeepKeys))
 }
 
 func (s *Server) registerApplication(x *exchange, in *wire.RegisterRequest) error {

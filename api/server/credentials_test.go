@@ -34,11 +34,15 @@ const (
 	appRotate
 	appDisable
 	appDelete
+	appRevokeKeepKeys
 	incidentApplication
+	incidentKeepKeys
+	resetPassword
 	endSessions
 	userDisable
 	userDelete
 	incidentPerson
+	personKeepKeys
 	personApplications
 	personKeys
 	personAfterDelete
@@ -48,12 +52,12 @@ const (
 	endOfWays
 
 	// Everything that stops an application's own key, and everything that stops its other credentials.
-	withApplicationKey = individually | appRotate | appDisable | appDelete | withIssuerKeys
-	withApplication    = withApplicationKey | appRevoke | incidentApplication | personApplications
-	withIssuerKeys     = personKeys | personAfterDelete | incidentRecovery
-	anyPersonIncident  = incidentPerson | personApplications | withIssuerKeys
+	withApplicationKey = individually | appRevoke | appRotate | appDisable | appDelete | incidentApplication | withIssuerKeys
+	withApplication    = withApplicationKey | appRevokeKeepKeys | incidentKeepKeys | personKeepKeys
+	withIssuerKeys     = personApplications | personKeys | personAfterDelete | incidentRecovery
+	anyPersonIncident  = incidentPerson | personKeepKeys | withIssuerKeys
 	withAccount        = userDisable | userDelete | anyPersonIncident
-	withSessions       = individually | endSessions | withAccount | incidentNode
+	withSessions       = individually | resetPassword | endSessions | withAccount | incidentNode
 )
 
 // credentialRow is one row of the matrix. A kind has a row for each way in which it can be issued.
@@ -67,8 +71,8 @@ type credentialRow struct {
 }
 
 var credentialRows = []credentialRow{
-	{credential.Password, "", (*credentialWorld).password, individually | withAccount},
-	{credential.Passkey, "", (*credentialWorld).passkey, individually | withAccount},
+	{credential.Password, "", (*credentialWorld).password, individually | resetPassword | withAccount},
+	{credential.Passkey, "", (*credentialWorld).passkey, individually | resetPassword | withAccount},
 	{credential.ProviderAccount, "", (*credentialWorld).providerAccount, userDisable | userDelete | personAfterDelete},
 	{credential.Session, "", (*credentialWorld).session, withSessions},
 	{credential.DeviceLogin, "", (*credentialWorld).deviceLogin, withSessions},
@@ -96,7 +100,7 @@ var credentialRows = []credentialRow{
 	{credential.ChildToken, "certificate", grandchild(loggedIn((*credentialWorld).certificate)), withApplication},
 	{credential.ChildToken, "binding", grandchild(loggedIn((*credentialWorld).binding)), withApplication},
 
-	{credential.IssuerKeys, "", (*credentialWorld).issuerKeys, individually | personApplications | withIssuerKeys},
+	{credential.IssuerKeys, "", (*credentialWorld).issuerKeys, individually | personKeepKeys | withIssuerKeys},
 	{credential.DiscoveredKeys, "", (*credentialWorld).discoveredKeys, individually},
 }
 
@@ -114,7 +118,7 @@ func (r *credentialRow) stopped(way ways, o origin) bool {
 		return true
 	case way != incidentNode && (o == invited || o == unrelated):
 		return false
-	case (r.kind == credential.CertificateLogin || r.how == "certificate") && way == personApplications && o == issued:
+	case (r.kind == credential.CertificateLogin || r.how == "certificate") && way == personKeepKeys && o == issued:
 		return false // it lasts as long as the certificate
 	}
 	return r.stops&way != 0
@@ -150,6 +154,15 @@ var revocationWays = map[ways]struct {
 	incidentApplication: {"incident application", func(w *credentialWorld) {
 		w.eachApplication(func(c *credentialCell) { w.respond(`application {"application":"<a>"`, c) })
 	}},
+	appRevokeKeepKeys: {"app revoke --keep-keys", onApplications(thisApplication + `/tokens/revoke {"keep_keys":true}`)},
+	incidentKeepKeys: {"incident application --keep-keys", func(w *credentialWorld) {
+		w.eachApplication(func(c *credentialCell) { w.respond(`application {"application":"<a>","keep_keys":true`, c) })
+	}},
+	resetPassword: {"user reset-password", func(w *credentialWorld) {
+		if w.tenant().User(eve).Issuer == "" {
+			w.mustRun("POST " + evePath + `/password {"password":"a password that eve does not know"}`)
+		}
+	}},
 	endSessions: {"user end-sessions", func(w *credentialWorld) { w.mustRun("POST " + evePath + "/end-sessions") }},
 	userDisable: {"user disable", func(w *credentialWorld) { w.offboard("user.disable", "POST "+evePath+"/disable") }},
 	userDelete:  {"user delete", func(w *credentialWorld) { w.offboard("user.delete", "DELETE "+evePath) }},
@@ -159,6 +172,9 @@ var revocationWays = map[ways]struct {
 	personApplications: {"incident person --left --revoke-applications --hand-over", func(w *credentialWorld) {
 		w.respond(`person {"user":"`+eve+`","left":true,"revoke_applications":true,"hand_over_to":"`+bob+`"`, w.cells...)
 		w.mustRun("POST " + evePath + "/enable") // must not bring anything back
+	}},
+	personKeepKeys: {"incident person --revoke-applications --keep-keys", func(w *credentialWorld) {
+		w.respond(`person {"user":"`+eve+`","revoke_applications":true,"keep_keys":true`, w.cells...)
 	}},
 	personKeys: {"incident person --revoke-keys", func(w *credentialWorld) {
 		w.respond(`person {"user":"`+eve+`","revoke_keys":true`, w.cells...)
@@ -251,7 +267,7 @@ func TestEveryCredentialKindHasARow(t *testing.T) {
 	}
 }
 
-func TestCredentialMatrix(t *testing.T) {
+func TestInvariant28CredentialMatrix(t *testing.T) {
 	t.Parallel()
 	for way, column := range revocationWays {
 		t.Run(column.name, func(t *testing.T) {

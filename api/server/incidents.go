@@ -7,6 +7,7 @@ import (
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/service/incidents"
 )
 
@@ -23,13 +24,18 @@ func incidentRoutes(l Limits) []route {
 }
 
 func (s *Server) containApplication(x *exchange, in *wire.ApplicationIncident) error {
-	plan, err := s.config.Engine.Incidents.ContainApplication(x.r.Context(), &x.call, in.Application, in.Disable, in.Plan)
+	options := incidents.ApplicationIncident{Disable: in.Disable, KeepKeys: in.KeepKeys}
+	plan, err := s.config.Engine.Incidents.ContainApplication(x.r.Context(), &x.call, in.Application, options, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)
 }
 
 func (s *Server) containUser(x *exchange, in *wire.PersonIncident) error {
+	if in.KeepKeys && (in.RevokeKeys || !in.RevokeApplications) {
+		return fault.BadField("keep_keys", "requires revoke_applications, and cannot be combined with revoke_keys")
+	}
+
 	plan, err := s.config.Engine.Incidents.ContainUser(x.r.Context(), &x.call, in.User, incidents.UserIncident{
-		Offboard: in.Left, Revoke: in.RevokeApplications, RevokeKeys: in.RevokeKeys, NewOwner: in.HandOverTo,
+		Offboard: in.Left, Revoke: in.RevokeApplications || in.RevokeKeys, KeepKeys: in.KeepKeys, NewOwner: in.HandOverTo,
 		Overlap: time.Duration(in.OverlapSeconds) * time.Second,
 	}, in.Plan)
 	return x.respondIncidentPlan(plan, in.Plan != "", err)

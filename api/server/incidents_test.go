@@ -11,7 +11,7 @@ const postIncident = "POST /api/v1/incidents/"
 var incidentOperations = map[string]operation{
 	// Without a plan, the request only returns one.
 	"containApplication": {
-		request: postIncident + `application {"application":"<app>","disable":true}`, extraFields: `"plan":"any"`,
+		request: postIncident + `application {"application":"<app>","disable":true}`, extraFields: `"keep_keys":true,"plan":"any"`,
 		then: []string{
 			postIncident + `application {"application":"<app>","disable":true,"plan":"outdated"}`,
 			postIncident + `application {"application":"<app>","disable":true,"plan":"<.plan>"}`,
@@ -27,7 +27,7 @@ var incidentOperations = map[string]operation{
 		request: postIncident + `person {"user":"user_2","left":true,"revoke_applications":true,` +
 			`"hand_over_to":"user_1",` +
 			`"plan":"any"}`,
-		extraFields: `"revoke_keys":true`,
+		extraFields: `"revoke_keys":true,"keep_keys":false`,
 		then:        []string{"GET /api/v1/users/user_2", "GET /api/v1/applications?prefix=blog"},
 	},
 	"containNode": {request: postIncident + `node {"node":"node_2","force":true,"plan":"any"}`},

@@ -2084,6 +2084,8 @@ type ApplicationIncident struct {
 	Application string `json:"application"`
 	// Whether to also disable the application.
 	Disable bool `json:"disable,omitempty"`
+	// Whether the client certificate and a self-managed key remain valid.
+	KeepKeys bool `json:"keep_keys,omitempty"`
 	// If omitted, nothing is changed and the response previews the effects (the plan). To apply them, send the digest
 	// from that preview, or "any" to skip the preview. If the effects have changed since the preview, the request fails
 	// and the problem document contains the new plan.
@@ -2096,11 +2098,13 @@ type PersonIncident struct {
 	User string `json:"user"`
 	// Whether the user has left the organization and should be disabled.
 	Left bool `json:"left,omitempty"`
-	// Whether to revoke the tokens, client keys and workload bindings of the applications that the user created, and
-	// those that the user issued for other applications, along with the static issuer keys that the user set.
+	// Whether to revoke all credentials of the applications that the user created, and those that the user issued for
+	// other applications, along with the static issuer keys that the user set.
 	RevokeApplications bool `json:"revoke_applications,omitempty"`
-	// Like revoke_applications, but also revokes client certificates and self-managed keys.
+	// The same as revoke_applications without keep_keys.
 	RevokeKeys bool `json:"revoke_keys,omitempty"`
+	// With revoke_applications, whether client certificates and self-managed keys remain valid.
+	KeepKeys bool `json:"keep_keys,omitempty"`
 	// The ID of another user who takes over the applications that this user created.
 	HandOverTo string `json:"hand_over_to,omitempty"`
 	// With hand_over_to, how long the current credentials of those applications stay valid. The default, 0, sets no
@@ -2977,6 +2981,12 @@ type ApprovalImpact struct {
 	Effects []string `json:"effects"`
 	// A digest that identifies the listed effects. Send it in the Act-Plan header of the approval.
 	Plan string `json:"plan"`
+}
+
+// RevokeTokensRequest is the request body of POST /api/v1/applications/{application}/tokens/revoke.
+type RevokeTokensRequest struct {
+	// Whether the client certificate and a self-managed key remain valid.
+	KeepKeys bool `json:"keep_keys,omitempty"`
 }
 
 // RotateTokensRequest is the request body of POST /api/v1/applications/{application}/tokens/rotate.

@@ -60,6 +60,12 @@ func issuedTokenSections(i *wire.IssuedApplication) []section {
 	}
 }
 
+// keepKeysField is the option of every form that revokes the credentials of applications.
+var keepKeysField = field{
+	Name: "keep_keys", Label: "Keep client certificates and self-managed keys", Kind: checkboxField,
+	Help: "Otherwise, their clients, including KMIP clients, stop working until they have a new key.",
+}
+
 var applicationOperations = []*operation{
 	{
 		name: "create-application", permission: rbac.CreateApplication, label: "Create application", title: "Create application", button: "Create application",
@@ -110,9 +116,15 @@ var applicationOperations = []*operation{
 		},
 	},
 	createCredentialFileOperation, addClientKeyOperation, removeClientKeyOperation, issueOpaqueTokenOperation, revokeOpaqueTokenOperation,
-	applicationOperation("revoke-tokens", rbac.RevokeTokens, "token.revoke-all", "Revoke all tokens", "Revoke all tokens of {}", "cryptoserve app revoke {}",
-		"All tokens and client keys of the application were revoked.",
-		func(v *request, id string) error { return v.api.RevokeTokens(v.ctx, id) }),
+	{
+		name: "revoke-tokens", permission: rbac.RevokeTokens, label: "Revoke all credentials", title: "Revoke all credentials of {}",
+		planName: "token.revoke-all", targetName: applicationName, command: "cryptoserve app revoke {}", returnURL: applicationURL,
+		notice: "The application's credentials were revoked, except for any keys that you kept.",
+		fields: func(*request, string) ([]field, error) { return []field{keepKeysField}, nil },
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			return outcome{}, v.api.RevokeCredentials(v.ctx, id, wire.RevokeTokensRequest{KeepKeys: f.checked(keepKeysField.Name)})
+		},
+	},
 	applicationOperation("disable-application", rbac.DisableApplication, "application.disable", "Disable", "Disable application {}", "cryptoserve app disable {}",
 		"The application was disabled. Its requests are denied until you enable it.",
 		func(v *request, id string) error { _, err := v.api.DisableApplication(v.ctx, id); return err }),
@@ -127,8 +139,10 @@ var applicationOperations = []*operation{
 		},
 	},
 	incidentOperation("contain-application", rbac.ContainApplication, "Report compromise", "Revoke the compromised credentials of {}", "cryptoserve incident application {}",
-		applicationName, applicationURL, []field{{Name: "disable", Label: "Also disable the application", Kind: checkboxField}},
+		applicationName, applicationURL, []field{{Name: "disable", Label: "Also disable the application", Kind: checkboxField}, keepKeysField},
 		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
-			return v.api.ContainApplication(v.ctx, wire.ApplicationIncident{Application: id, Disable: f.checked("disable"), Plan: plan})
+			return v.api.ContainApplication(v.ctx, wire.ApplicationIncident{
+				Application: id, Disable: f.checked("disable"), KeepKeys: f.checked(keepKeysField.Name), Plan: plan,
+			})
 		}),
 }

@@ -57,7 +57,7 @@ var userOperations = []*operation{
 	},
 	{
 		name: "reset-password", permission: rbac.ResetPassword, label: "Reset password", title: "Reset the password of {}", planName: "user.password-reset", targetName: userName, returnURL: userURL,
-		command: "cryptoserve user reset-password {}", notice: "The password was reset and the user's sessions were revoked.",
+		command: "cryptoserve user reset-password {}", notice: "The password was reset, and the user's passkeys and sessions were revoked.",
 		fields: func(*request, string) ([]field, error) {
 			return []field{{Name: "password", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters. The user changes it after signing in."}}, nil
 		},
@@ -82,17 +82,15 @@ var userOperations = []*operation{
 		userName, userURL, []field{
 			{Name: "left", Label: "Offboard: also disable the user", Kind: checkboxField},
 			{
-				Name: "applications", Label: "Revoke the tokens of applications that the user created", Kind: checkboxField,
-				Help: "This also revokes the tokens, client keys, workload bindings and static issuer keys that the user issued.",
+				Name: "applications", Label: "Revoke the credentials of applications that the user created", Kind: checkboxField,
+				Help: "This also revokes the application credentials and static issuer keys that the user issued.",
 			},
-			{
-				Name: "keys", Label: "Revoke those tokens, and also client certificates and self-managed keys", Kind: checkboxField,
-				Help: "KMIP clients that the user enrolled stop working until they have a new key.",
-			},
+			keepKeysField,
 		},
 		func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error) {
+			revoke := f.checked("applications")
 			return v.api.ContainPerson(v.ctx, wire.PersonIncident{
-				User: id, Left: f.checked("left"), RevokeApplications: f.checked("applications"), RevokeKeys: f.checked("keys"), Plan: plan,
+				User: id, Left: f.checked("left"), RevokeApplications: revoke, KeepKeys: revoke && f.checked(keepKeysField.Name), Plan: plan,
 			})
 		}),
 }

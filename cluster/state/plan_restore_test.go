@@ -21,8 +21,13 @@ var appA = statetest.AppID("ten-a")
 // stampedWorld is like world, but every record has stamps, and nothing needs approval.
 func stampedWorld(t *testing.T) *memdb.MemDB {
 	t.Helper()
+	return stampedWorldAt(t, 5)
+}
+
+func stampedWorldAt(t *testing.T, version uint32) *memdb.MemDB {
+	t.Helper()
 	db, commands := New(), statetest.World()
-	commands[0] = statetest.Changed(statetest.NewCluster(), func(c *command.CreateCluster) { c.Cluster.CommandVersion = 5 })
+	commands[0] = statetest.Changed(statetest.NewCluster(), func(c *command.CreateCluster) { c.Cluster.CommandVersion = version })
 	mustApply(t, db, slices.Concat(commands[:1], statetest.FullTenant("ten-a", 1))...)
 	mustApply(t, db, noApprovals, keylessApplication("app-keyless"))
 	return db
@@ -260,6 +265,30 @@ func TestRestoreYieldsToConcurrentWrites(t *testing.T) {
 		})
 		if (err == nil) != (want == 0) || err != nil && !errors.Is(err, want) || concurrent != nil || hasToken(site, "lost") {
 			t.Errorf("error %v, want %v; the token is back: %v", err, want, hasToken(site, "lost"))
+		}
+	}
+}
+
+func TestRestoreKeepsAnApplicationsCertificateRevoked(t *testing.T) {
+	register := command.SetApplicationKey{
+		Tenant: "ten-a", Application: "app-keyless", KeyID: "kid-stolen", Certificate: statetest.Fill(32, 77),
+	}
+	revoke := command.RevokeApplicationTokens{Tenant: "ten-a", Application: "app-keyless", NotBefore: 70, Keys: true}
+
+	for name, c := range map[string]struct{ shared, lost, current []command.Command }{
+		"revoked after the backup":  {shared: []command.Command{register}, current: []command.Command{revoke}},
+		"the revocation was lost":   {shared: []command.Command{register}, lost: []command.Command{revoke}},
+		"the registration was lost": {lost: []command.Command{register}, current: []command.Command{revoke}},
+	} {
+		db := stampedWorldAt(t, 9)
+		mustApply(t, db, c.shared...)
+		site := rebuiltFrom(t, takeBackup(t, db), "cls_new")
+		mustApply(t, db, c.lost...)
+		mustApply(t, site, c.current...)
+
+		after := restoredDB(t, takeBackup(t, db), site)
+		if len(tenantA(after).Application("app-keyless").Certificate) > 0 {
+			t.Errorf("%s: the certificate is valid after the restore", name)
 		}
 	}
 }

@@ -270,8 +270,14 @@ func revokeApplicationTokens(txn *memdb.Txn, c command.RevokeApplicationTokens) 
 		return rejection(fault.Malformed, "the revocation has no valid time")
 	}
 
-	revokeCredentials(txn, credential.ForApplication(credentialsIn(txn), a), c.NotBefore)
-	return accepted
+	revokeCredentials(txn, credential.ForApplication(credentialsIn(txn), a, c.Keys), c.NotBefore)
+	if !c.Keys {
+		return accepted
+	}
+
+	// Even if there was no key to revoke, the stamp keeps a restore from adding one that a lost write registered.
+	a = applicationOf(txn, c.Tenant, c.Application)
+	return replace(txn, tableApplications, a, func(n *entity.Application) { n.Rekeyed = newStamp(txn) })
 }
 
 func deleteApplication(txn *memdb.Txn, c command.DeleteApplication) command.Outcome {

@@ -53,6 +53,7 @@ func containApplication(txn *memdb.Txn, c command.ContainApplication) command.Ou
 		Tenant:      c.Tenant,
 		Application: c.Application,
 		NotBefore:   c.NotBefore,
+		Keys:        c.Keys,
 	})
 	if out.Refused != 0 || !c.Disable {
 		return out

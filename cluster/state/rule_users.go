@@ -218,6 +218,10 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 		next.OwnSince = &previous
 	}
 
+	if c.By != "" && since9(txn) {
+		next.Passkeys = nil // an attacker with the old password could have added one
+	}
+
 	next.Rekeyed = newStamp(txn)
 	put(txn, tableUsers, &next)
 

@@ -67,15 +67,7 @@ themselves are not shown.`,
 		a.appRotateCommand(),
 		a.clientKeyCommand(),
 		a.opaqueTokenCommand(),
-		a.requireConfirmation("token.revoke-all", false, targetByLookup(applicationID), &cobra.Command{
-			Use: "revoke APPLICATION", Short: "Revoke all of an application's tokens",
-			Long: `Revoke all of an application's tokens and remove its client keys and workload bindings. Its
-signing key and client certificate remain valid. To replace the signing key and issue new
-credentials, run 'cryptoserve app rotate APPLICATION'. The application's creator can issue
-new credentials too; to prevent that, run 'cryptoserve app disable APPLICATION'.`,
-			Example: "  cryptoserve app revoke app_shop_0123456789abcdef",
-			RunE:    printResultOfArg(a, applicationStatusChange("without tokens", (*client.Client).RevokeTokens), applicationStatusView),
-		}),
+		a.appRevokeCommand(),
 	})
 }
 

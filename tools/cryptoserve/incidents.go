@@ -21,7 +21,7 @@ func (a *app) incidentCommand() *cobra.Command {
 and which manual steps remain, then asks for confirmation. Changes apply to all nodes
 immediately.
 
-  Stolen application token       cryptoserve incident application APP
+  Stolen application credential  cryptoserve incident application APP
   Lost laptop or phone           cryptoserve incident person USER
   Offboarding                    cryptoserve incident person USER --left
   Compromised node               cryptoserve incident node NODE
@@ -129,9 +129,10 @@ func (a *app) incidentApplicationCommand() *cobra.Command {
 	var req wire.ApplicationIncident
 	var o planOptions
 	cmd := &cobra.Command{
-		Use: "application APP", Short: "Revoke the tokens of a compromised application",
-		Long: `Revoke all tokens, client keys and workload bindings of a compromised application. The
-application then needs new tokens. APP is an ID or a unique name.` + planHelp,
+		Use: "application APP", Short: "Revoke the credentials of a compromised application",
+		Long: `Revoke the tokens, secret IDs, client keys, workload bindings, client certificate and
+self-managed key of a compromised application. The plan shows how to issue new credentials.
+APP is an ID or a unique name.` + planHelp,
 		Example: `  cryptoserve incident application billing --dry-run
   cryptoserve incident application app_billing_0123456789abcdef --disable --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -140,11 +141,16 @@ application then needs new tokens. APP is an ID or a unique name.` + planHelp,
 					return wire.IncidentPlan{}, err
 				}
 				req.Plan = plan
-				return c.ContainApplication(ctx, req)
+				result, err := c.ContainApplication(ctx, req)
+				if err != nil || !result.Done || req.KeepKeys {
+					return result, err
+				}
+				return result, checkKeysRevoked(ctx, c, req.Application)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&req.Disable, "disable", false, "also disable the application until an administrator enables it")
+	addKeepKeysFlag(cmd, &req.KeepKeys)
 	o.register(cmd)
 	return cmd
 }
@@ -156,13 +162,13 @@ func (a *app) incidentUserCommand() *cobra.Command {
 	var overlap time.Duration
 	cmd := &cobra.Command{
 		Use: "person USER", Short: "Revoke a user's access after a lost device or offboarding",
-		Long: `Revoke a user's sessions and password, and cancel their open invitations, approvals and
-join codes. For a user who has left the organization, add --left to also disable the
-account. Applications that the user created keep working unless you add
---revoke-applications. That flag also revokes the tokens, client keys, workload bindings
-and static issuer keys that the user issued, which can stop other users' applications.
-Client certificates and self-managed keys are revoked only with --revoke-keys. The command
-also works for a user who has been deleted.
+		Long: `Revoke a user's sessions, password and passkeys, and cancel their open invitations,
+approvals and join codes. For a user who has left the organization, add --left to also
+disable the account. Applications that the user created keep working unless you add
+--revoke-applications. That flag also revokes the application credentials and static issuer
+keys that the user issued, which can stop other users' applications and KMIP clients.
+With --keep-keys, it spares client certificates and self-managed keys. The command also
+works for a user who has been deleted.
 
 To rotate credentials without an outage, use --hand-over with --overlap. The applications'
 current credentials are then revoked after that period, in which the new owner deploys new
@@ -176,6 +182,13 @@ ones. Workload bindings remain.
 			if cmd.Flags().Changed("overlap") && (overlap <= 0 || overlap > 720*time.Hour || overlap%time.Second != 0) {
 				return commandUsageError(cmd, "--overlap must be whole seconds from 1s to 720h")
 			}
+			if req.KeepKeys && (req.RevokeKeys || !req.RevokeApplications) {
+				return commandUsageError(cmd, "--keep-keys requires --revoke-applications, and cannot be used with --revoke-keys")
+			}
+			if req.RevokeApplications && !req.KeepKeys {
+				req.RevokeKeys = true // a node that still runs 1.6.0 would keep them otherwise
+			}
+
 			req.OverlapSeconds = uint32(overlap.Seconds())
 			return a.runIncidentAction(cmd, &o, func(c *client.Client, ctx context.Context, plan string) (_ wire.IncidentPlan, err error) {
 				if req.User, err = userID(c, ctx, args[0]); errors.Is(err, errNotFound) {
@@ -197,8 +210,8 @@ ones. Workload bindings remain.
 	flags.BoolVar(&req.Left, "left", false, "also disable the user (offboarding)")
 	flags.BoolVar(&req.RevokeApplications, "revoke-applications", false, "also revoke the credentials of the "+
 		"user's applications, and those that the user added")
-	flags.BoolVar(&req.RevokeKeys, "revoke-keys", false, "like --revoke-applications, but also revoke certificates and "+
-		"self-managed keys")
+	flags.BoolVar(&req.RevokeKeys, "revoke-keys", false, "the same as --revoke-applications without --keep-keys")
+	addKeepKeysFlag(cmd, &req.KeepKeys)
 	flags.StringVar(&heir, "hand-over", "", "transfer the user's applications to this `user`")
 	flags.DurationVar(&overlap, "overlap", 0, "with --hand-over, revoke those applications' current credentials "+
 		"after this `period` (at most 720h)")

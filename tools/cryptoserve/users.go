@@ -170,7 +170,7 @@ func (a *app) userResetCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use: "reset-password USER", Short: "Reset another user's password",
-		Long:    "Set another user's password (12 to 1024 bytes) and revoke their sessions.\n\n" + usersHelp + "\n\n" + passwordHelp,
+		Long:    "Set another user's password (12 to 1024 bytes), remove their passkeys and revoke their\nsessions.\n\n" + usersHelp + "\n\n" + passwordHelp,
 		Example: "  cryptoserve user reset-password alice",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			password, err := a.newPassword(cmd.Context(), file)

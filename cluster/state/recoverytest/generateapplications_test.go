@@ -120,10 +120,11 @@ var applicationCommands = []generator{
 	},
 	func(g *gen) command.Command {
 		a := g.application()
+		keys := g.site.view().Cluster().Since9() && g.coin()
 		if g.coin() {
-			return command.RevokeApplicationTokens{Tenant: a.Tenant, Application: a.ID, NotBefore: g.now}
+			return command.RevokeApplicationTokens{Tenant: a.Tenant, Application: a.ID, NotBefore: g.now, Keys: keys}
 		}
-		return command.ContainApplication{Tenant: a.Tenant, Application: a.ID, NotBefore: g.now, Disable: g.coin()}
+		return command.ContainApplication{Tenant: a.Tenant, Application: a.ID, NotBefore: g.now, Disable: g.coin(), Keys: keys}
 	},
 	func(g *gen) command.Command {
 		a, public := g.application(), g.bytes()

@@ -20,7 +20,7 @@ var accessOperations = []Operation{
 	})},
 	{Action: rbac.DeleteApplication, plan: onApplication(func(f *Facts, a *entity.Application) []Effect {
 		return slices.Concat([]Effect{
-			effect("The application's tokens and grants are revoked immediately on every node. It has access to "+
+			effect("The application's credentials and grants are revoked immediately on every node. It has access to "+
 				"%s. Data that it encrypted is not affected.",
 				countAndList(f.contextsOf(a), "context", "contexts")),
 		}, f.messageKeyEffects(f.contextsOf(a)...), f.lastDecrypterEffects(a, &entity.Application{}), f.secretGrantEffects(a))
@@ -33,9 +33,9 @@ var accessOperations = []Operation{
 			f.opaqueTokenEffects(a, ", unless you choose to keep client keys"), f.certificateOnlyEffects(a))
 	})},
 	{Action: rbac.RevokeTokens, plan: onApplication(func(f *Facts, a *entity.Application) []Effect {
-		return slices.Concat([]Effect{effect("The application's tokens are revoked immediately on every node. Its " +
-			"requests are denied until it gets new tokens.")},
-			f.bindingEffects(a), f.messageKeyEffects(f.contextsOf(a)...), f.refreshTokenEffects(a), clientKeyEffects(a, ""),
+		return slices.Concat([]Effect{effect("The application's tokens are revoked immediately on every node. Unless " +
+			"you keep a key, its requests are denied until it gets new credentials.")},
+			f.ownKeyEffects(a), f.bindingEffects(a), f.messageKeyEffects(f.contextsOf(a)...), f.refreshTokenEffects(a), clientKeyEffects(a, ""),
 			f.opaqueTokenEffects(a, ""))
 	})},
 	{Action: rbac.RemoveClientKey, plan: planRemoveClientKey},
@@ -57,8 +57,8 @@ var accessOperations = []Operation{
 			"requests are also revoked. The user can log in again.")}
 	})},
 	{Action: rbac.ResetPassword, plan: onUser(func(f *Facts, u *entity.User) []Effect {
-		return append([]Effect{f.sessionEffect(u), effect("The user's current password stops working.")},
-			optionalEffect(f.RulesAfterReset, u)...)
+		return slices.Concat([]Effect{f.sessionEffect(u), effect("The user's current password stops working.")},
+			f.resetPasskeyEffects(u), optionalEffect(f.RulesAfterReset, u))
 	})},
 	{Action: rbac.RemovePasskeys, plan: onUser(func(_ *Facts, u *entity.User) []Effect {
 		return []Effect{effect("The user can no longer log in with %s, and passkey sessions are revoked. The user "+

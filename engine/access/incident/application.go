@@ -7,32 +7,32 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// Application returns the incident response plan for a stolen application token. If disable is set, the plan also
-// disables the application.
-func Application(state credential.State, tenant Tenant, a *entity.Application, disable bool, now int64) *Plan {
+// ApplicationOptions extends or limits the response for an application.
+type ApplicationOptions struct {
+	Disable  bool // also disable the application
+	KeepKeys bool // keep its certificate and a self-managed key
+}
+
+// Application returns the incident response plan for a compromised application.
+func Application(state credential.State, tenant Tenant, a *entity.Application, o ApplicationOptions, now int64) *Plan {
 	p := &Plan{Incident: "application", ID: a.ID, Name: a.Name}
-	p.addCredentials(credential.ForApplication(state, a).Report(now), tenant)
-	rotate, enable := "cryptoserve app rotate "+a.ID, "cryptoserve app enable "+a.ID
-	if disable {
+	p.addCredentials(credential.ForApplication(state, a, !o.KeepKeys).Report(now), tenant)
+
+	enable := "cryptoserve app enable " + a.ID
+	if o.Disable {
 		p.Revoked = append(p.Revoked, textItem("all other access by the application, until it is enabled again", "")...)
 		p.FollowUps = append(p.FollowUps, textItem("enable the application once it is no longer compromised", enable)...)
 	} else {
 		p.Unchanged = append(p.Unchanged, textItem("the application remains enabled and keeps its grants", "cryptoserve app disable "+a.ID)...)
 	}
+
 	if len(a.SealedKey) > 0 {
 		p.FollowUps = append(p.FollowUps, textItem("issue new tokens so that the application can resume",
-			rotate+" --out-dir DIR")...)
-	} else if len(a.PublicKey) > 0 {
-		p.FollowUps = append(p.FollowUps, textItem("if the application's private key was also stolen, register a new key", rotate+" --public-key FILE")...)
+			"cryptoserve app rotate "+a.ID+" --out-dir DIR")...)
+	} else if o.KeepKeys {
+		p.FollowUps = append(p.FollowUps, keptKeyItems(a)...)
 	}
-	if len(a.Certificate) > 0 {
-		replace := rotate + " --certificate FILE"
-		if a.KMIPCertificate != nil {
-			replace = "cryptoserve kmip renew " + a.ID + " --new-key --out-dir DIR"
-		}
-		p.FollowUps = append(p.FollowUps, textItem("if the certificate's private key was also stolen, register a "+
-			"new certificate", replace)...)
-	}
+
 	var messageKeyContexts, read []string
 	for _, name := range a.GrantedContexts(tenant.ContextsGrantedTo(a, entity.Span{})) {
 		if c := tenant.Context(name); c != nil && c.MessageKeysExpire(now) > 0 {
@@ -44,10 +44,27 @@ func Application(state credential.State, tenant Tenant, a *entity.Application, d
 	}
 	p.Unchanged = append(p.Unchanged, listItem("message keys already issued in these contexts, until they expire "+
 		"(their use is not audited)", messageKeyContexts, "")...)
-	p.FollowUps = append(p.FollowUps, listItem("search the audit log for data decrypted with the stolen token in "+
+	p.FollowUps = append(p.FollowUps, listItem("search the audit log for data decrypted with the stolen credential in "+
 		"these contexts", read, "")...)
 	p.FollowUps = append(p.FollowUps, patternGrantItems(tenant, a)...)
 	return p
+}
+
+// keptKeyItems lists how to replace the self-managed key and the certificate that a response has kept.
+func keptKeyItems(a *entity.Application) (items []Item) {
+	rotate := "cryptoserve app rotate " + a.ID
+	if len(a.PublicKey) > 0 {
+		items = textItem("if the application's private key was also stolen, register a new key", rotate+" --public-key FILE")
+	}
+	if len(a.Certificate) == 0 {
+		return items
+	}
+
+	replace := rotate + " --certificate FILE"
+	if a.KMIPCertificate != nil {
+		replace = "cryptoserve kmip renew " + a.ID + " --new-key --out-dir DIR"
+	}
+	return append(items, textItem("if the certificate's private key was also stolen, register a new certificate", replace)...)
 }
 
 // patternGrantItems lists what an attacker could have read or changed through prefix, secret and signing grants.

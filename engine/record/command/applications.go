@@ -136,11 +136,14 @@ type RemoveClientKey struct {
 }
 
 // RevokeApplicationTokens revokes an application's refresh token families and the access tokens issued at or before
-// NotBefore, compared in whole seconds. It also removes the client keys. The application's signing key is unchanged.
+// NotBefore, compared in whole seconds. It also revokes the client keys, opaque tokens and workload bindings. A signing
+// key that the appliance stores is unchanged.
 type RevokeApplicationTokens struct {
 	Tenant      string `cbor:"1,keyasint"`
 	Application string `cbor:"2,keyasint"`
 	NotBefore   int64  `cbor:"3,keyasint"`
+	// Keys also revokes the certificate and a self-managed key.
+	Keys bool `cbor:"4,keyasint,omitempty" since:"9"`
 }
 
 // DeleteApplication deletes an application and its refresh token families.

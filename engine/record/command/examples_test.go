@@ -752,6 +752,12 @@ var extendedExamples = map[string]Command{
 		c.OverlapSince, c.OverlapUntil = 1760000000047, 1760003600047
 		return c
 	}(),
+	"RevokeApplicationTokens-keys": RevokeApplicationTokens{
+		Tenant: tenantID, Application: applicationID, NotBefore: 1760000000047, Keys: true,
+	},
+	"ContainApplication-keys": ContainApplication{
+		Tenant: tenantID, Application: applicationID, NotBefore: 1760000000047, Disable: true, EndOverlap: true, Keys: true,
+	},
 	"ContainApplication-overlap": ContainApplication{
 		Tenant: tenantID, Application: applicationID, NotBefore: 1760003600047, Disable: true, EndOverlap: true,
 	},

@@ -21,6 +21,8 @@ type ContainApplication struct {
 	Disable     bool   `cbor:"4,keyasint,omitempty"`
 	// EndOverlap revokes only the old credentials of the application's entity.Overlap, if that ends by NotBefore.
 	EndOverlap bool `cbor:"5,keyasint,omitempty" since:"6"`
+	// Keys is as in RevokeApplicationTokens.
+	Keys bool `cbor:"6,keyasint,omitempty" since:"9"`
 }
 
 // ContainUser responds to a user's compromise or departure. It revokes all of the user's credentials (sessions,

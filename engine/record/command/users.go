@@ -44,7 +44,8 @@ type SetPassword struct {
 	Password string   `cbor:"3,keyasint"` // hash in PHC string format
 	Keep     [32]byte `cbor:"4,keyasint"` // session token hash; zero keeps none
 	RehashOf string   `cbor:"5,keyasint,omitempty"`
-	// By is the ID of the user who set the password, or empty if the user set their own password.
+	// By is the ID of the user who set the password, or empty if the user set their own password. From cluster
+	// protocol version 9, a reset by another user also removes the passkeys.
 	By string `cbor:"6,keyasint,omitempty"`
 }
 

@@ -54,7 +54,7 @@ type Kind struct {
 	Revoke, Replace string
 
 	// ownKey marks an application's own private key. Its client cannot resume without being reconfigured, so a response
-	// revokes it only on request.
+	// can spare it.
 	ownKey bool
 	// external marks a credential that only another system can revoke.
 	external bool

@@ -36,16 +36,16 @@ func ForUser(s State, u *entity.User, o Options) *Response {
 	return &Response{scope: scope{State: s, tenant: s.tenantOf(u.Tenant)}, user: u, options: o}
 }
 
-// ForApplication returns the response that revokes all credentials of an application, except its own key and
-// certificate.
-func ForApplication(s State, a *entity.Application) *Response {
-	return &Response{scope: scope{State: s, tenant: s.tenantOf(a.Tenant), application: a}}
+// ForApplication returns the response that revokes all credentials of an application. Unless keys is set, it spares
+// the certificate and a self-managed key.
+func ForApplication(s State, a *entity.Application, keys bool) *Response {
+	return &Response{scope: scope{State: s, tenant: s.tenantOf(a.Tenant), application: a}, options: Options{Keys: keys}}
 }
 
 // ForOverlap returns the response that ends an application's overlap. It spares workload bindings, which hold no secret
 // that could be replaced.
 func ForOverlap(s State, a *entity.Application) *Response {
-	r := ForApplication(s, a)
+	r := ForApplication(s, a, false)
 	r.overlap = a.Overlap
 	return r
 }
@@ -114,7 +114,7 @@ func (r *Response) selects(c *Credential) bool {
 	case r.overlap != nil:
 		return isOld(c, r.overlap)
 	case r.application != nil:
-		return !k.ownKey
+		return !k.ownKey || r.options.Keys
 	case r.user == nil:
 		s, isSession := c.Record.(*entity.Session)
 		return !isSession || s.Hash != r.keep
@@ -132,7 +132,7 @@ func (r *Response) ForUser() bool { return r.user != nil }
 
 // FullCommand returns the command that revokes as much of a user's access as possible.
 func FullCommand(user string) string {
-	return "cryptoserve incident person " + user + " --left --revoke-keys"
+	return "cryptoserve incident person " + user + " --left --revoke-applications"
 }
 
 // HoldsApplication reports whether the response concerns all credentials of an application, whoever issued them.

@@ -66,7 +66,7 @@ func TestApplicationPermissions(t *testing.T) {
 			_, err := a.Engine.Authn.RotateTokens(ctx, c, id, authn.Rotation{})
 			return err
 		}, ok, forbidden, forbidden, missing},
-		{rbac.RevokeTokens, true, func(c *usecase.Call) error { return a.Engine.Authn.RevokeTokens(ctx, c, id) }, ok, forbidden, forbidden, missing},
+		{rbac.RevokeTokens, true, func(c *usecase.Call) error { return a.Engine.Authn.RevokeTokens(ctx, c, id, false) }, ok, forbidden, forbidden, missing},
 		{rbac.IssueToken, true, func(c *usecase.Call) error {
 			family := a.Family(a.Mine, fmt.Sprintf("fam_%d", time.Now().UnixNano()), [32]byte{1})
 			if c.Subject != nil {
@@ -254,7 +254,7 @@ func TestInvariant04TokensEnd(t *testing.T) {
 			return err
 		},
 		"revoke": func(a *testbed.AppFixture) error {
-			return a.Engine.Authn.RevokeTokens(a.T.Context(), testbed.CallOf(a.Developer), a.Mine.ID)
+			return a.Engine.Authn.RevokeTokens(a.T.Context(), testbed.CallOf(a.Developer), a.Mine.ID, false)
 		},
 		"disable": func(a *testbed.AppFixture) error {
 			_, err := a.Engine.Applications.SetApplicationStatus(a.T.Context(), testbed.CallOf(a.Developer), a.Mine.ID, entity.Disabled)
@@ -325,7 +325,7 @@ func TestRevocationWorksWithoutHSM(t *testing.T) {
 	a := testbed.NewAppFixture(t)
 	now := time.Now()
 	a.HSM.Down.Store(&now)
-	if err := a.Engine.Authn.RevokeTokens(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID); err != nil {
+	if err := a.Engine.Authn.RevokeTokens(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID, false); err != nil {
 		t.Error(err)
 	}
 	if _, err := a.Engine.Authn.RotateTokens(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID, authn.Rotation{}); !errors.Is(err, fault.HSMUnavailable) {

@@ -42,7 +42,7 @@ func TestInvariant04ClientKeysEnd(t *testing.T) {
 		{"rotate", rotate(authn.Rotation{ClientKey: testbed.NewClientKeySpec(3)}), false, false},
 		{"overlap", rotate(authn.Rotation{ClientKey: testbed.NewClientKeySpec(3), KeepClientKeys: true}), true, true},
 		{"revoke", func(id string, _ *rbac.Subject) error {
-			return a.Engine.Authn.RevokeTokens(ctx, testbed.CallOf(a.Owner), id)
+			return a.Engine.Authn.RevokeTokens(ctx, testbed.CallOf(a.Owner), id, false)
 		}, false, false},
 		{"disable", func(id string, _ *rbac.Subject) error {
 			return testbed.ErrorOf(a.Engine.Applications.SetApplicationStatus(ctx, testbed.CallOf(a.Owner), id, entity.Disabled))
@@ -51,11 +51,11 @@ func TestInvariant04ClientKeysEnd(t *testing.T) {
 			return a.Engine.Applications.DeleteApplication(ctx, testbed.CallOf(a.Owner), id)
 		}, false, false},
 		{"incident", func(id string, _ *rbac.Subject) error {
-			plan, err := a.Engine.Incidents.ContainApplication(ctx, testbed.CallOf(a.Owner), id, false, "")
+			plan, err := a.Engine.Incidents.ContainApplication(ctx, testbed.CallOf(a.Owner), id, incidents.ApplicationIncident{}, "")
 			if err != nil {
 				return err
 			}
-			return testbed.ErrorOf(a.Engine.Incidents.ContainApplication(ctx, testbed.CallOf(a.Owner), id, false, plan.Digest()))
+			return testbed.ErrorOf(a.Engine.Incidents.ContainApplication(ctx, testbed.CallOf(a.Owner), id, incidents.ApplicationIncident{}, plan.Digest()))
 		}, false, false},
 		{"offboard-creator", func(_ string, creator *rbac.Subject) error {
 			return a.ContainUser(creator, incidents.UserIncident{Offboard: true, Revoke: true})
@@ -97,7 +97,7 @@ func TestInvariant04ClientKeysEnd(t *testing.T) {
 func TestClientKeyIgnoresRevocationTime(t *testing.T) {
 	t.Parallel()
 	a := testbed.NewAppFixture(t)
-	if err := a.Engine.Authn.RevokeTokens(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID); err != nil {
+	if err := a.Engine.Authn.RevokeTokens(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID, false); err != nil {
 		t.Fatal(err)
 	}
 	s := a.AddClientKey(a.Developer, a.Mine, 1)

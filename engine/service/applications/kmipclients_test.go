@@ -23,6 +23,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/applications"
 	"cryptoserve/engine/service/authn"
+	"cryptoserve/engine/service/incidents"
 	"cryptoserve/engine/service/nodes"
 	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
@@ -155,7 +156,7 @@ func TestRenewKMIPClient(t *testing.T) {
 	wantNotice(false)
 	w.Check(testbed.ErrorOf(w.Engine.Applications.SetApplicationStatus(ctx, enginetest.UserCall("admin"), id, entity.Enabled)))
 
-	plan, err := w.Engine.Incidents.ContainApplication(ctx, enginetest.UserCall("admin"), id, false, "")
+	plan, err := w.Engine.Incidents.ContainApplication(ctx, enginetest.UserCall("admin"), id, incidents.ApplicationIncident{KeepKeys: true}, "")
 	w.Check(err)
 	if !strings.Contains(fmt.Sprint(plan.FollowUps), "kmip renew "+id+" --new-key") {
 		t.Errorf("incident plan: %v", plan.FollowUps)

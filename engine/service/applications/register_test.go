@@ -69,7 +69,7 @@ func TestRegisterKeepsRevocation(t *testing.T) {
 		}
 		app, err := a.Engine.Applications.CreateApplication(ctx, testbed.CallOf(a.Developer), applications.ApplicationSpec{Name: name, Environment: environment})
 		a.Check(err)
-		a.Check(a.Engine.Authn.RevokeTokens(ctx, testbed.CallOf(a.Admin), app.ID))
+		a.Check(a.Engine.Authn.RevokeTokens(ctx, testbed.CallOf(a.Admin), app.ID, false))
 		testbed.WantError(t, register(), fault.Conflict, "client-key add "+app.ID)
 		a.AddClientKey(a.Developer, app, name[0])
 		a.Check(register())
@@ -82,7 +82,7 @@ func TestExplicitRegistrationAfterRevocation(t *testing.T) {
 	spec := applications.RegisterSpec{Name: "job", Explicit: true}
 	first, err := a.Engine.Applications.RegisterApplication(ctx, testbed.CallOf(a.Developer), spec)
 	a.Check(err)
-	a.Check(a.Engine.Authn.RevokeTokens(ctx, testbed.CallOf(a.Admin), first.Application.ID))
+	a.Check(a.Engine.Authn.RevokeTokens(ctx, testbed.CallOf(a.Admin), first.Application.ID, false))
 	if again, err := a.Engine.Applications.RegisterApplication(ctx, testbed.CallOf(a.Developer), spec); err != nil || again.New {
 		t.Errorf("got new %v and error %v, want the existing application", again.New, err)
 	}

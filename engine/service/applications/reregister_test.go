@@ -21,7 +21,7 @@ func TestNewClientKeyAllowsRegistrationAfterRevocation(t *testing.T) {
 	first, err := k.Engine.Applications.RegisterApplication(ctx, testbed.CallOf(developer), spec)
 	k.Check(err)
 	id := first.Application.ID
-	k.Check(k.Engine.Authn.RevokeTokens(ctx, testbed.CallOf(developer), id))
+	k.Check(k.Engine.Authn.RevokeTokens(ctx, testbed.CallOf(developer), id, false))
 	testbed.WantError(t, testbed.ErrorOf(k.Engine.Applications.RegisterApplication(ctx, testbed.CallOf(developer), spec)), fault.Conflict, "client-key add "+id)
 	k.Check(testbed.ErrorOf(k.Engine.Applications.AddClientKey(ctx, testbed.CallOf(developer), id, *testbed.NewClientKeySpec(1))))
 	k.Check(testbed.ErrorOf(k.Engine.Applications.RegisterApplication(ctx, testbed.CallOf(developer), spec)))

@@ -305,9 +305,9 @@ func (s *Service) RotateTokens(
 	return &next, nil
 }
 
-// RevokeTokens revokes all tokens and secret IDs of an application and removes its client keys, but keeps its
-// signing key and certificate. It does not use the HSM, so it works during an HSM outage.
-func (s *Service) RevokeTokens(ctx context.Context, c *usecase.Call, id string) error {
+// RevokeTokens revokes every credential of an application. keepKeys spares its certificate and a self-managed key. It
+// does not use the HSM, so it works during an HSM outage.
+func (s *Service) RevokeTokens(ctx context.Context, c *usecase.Call, id string, keepKeys bool) error {
 	r := c.Begin(rbac.RevokeTokens)
 	r.Resource = id
 	return s.base.ChangeAs(ctx, c, &r, rbac.RevokeTokens, func(user *entity.User) (command.Command, error) {
@@ -315,9 +315,32 @@ func (s *Service) RevokeTokens(ctx context.Context, c *usecase.Call, id string) 
 		if err != nil {
 			return nil, err
 		}
+
+		keys, err := RevokesOwnKeys(s.store.View().Cluster(), app, keepKeys)
+		if err != nil {
+			return nil, err
+		}
+
 		cutoff := RevocationCutoff(s.base.Clock())
-		return command.RevokeApplicationTokens{Tenant: app.Tenant, Application: app.ID, NotBefore: cutoff}, nil
+		return command.RevokeApplicationTokens{Tenant: app.Tenant, Application: app.ID, NotBefore: cutoff, Keys: keys}, nil
 	})
+}
+
+// RevokesOwnKeys returns the Keys field of a command that revokes an application's credentials. It fails if the cluster
+// would leave a certificate or self-managed key valid that the caller did not ask to keep.
+func RevokesOwnKeys(cluster *entity.Cluster, app *entity.Application, keepKeys bool) (bool, error) {
+	switch {
+	case keepKeys:
+		return false, nil
+	case cluster.Since9():
+		return true, nil
+	case app.RequiresOwnKey():
+		return false, fault.NeedsVersion("engine.tokens", "revoking a certificate or self-managed key requires", 9,
+			"run 'cryptoserve app disable "+app.ID+"' to deny all access now",
+			"keep the key (--keep-keys) and then replace it")
+	default:
+		return false, nil
+	}
 }
 
 // RevocationCutoff returns the issue time, in Unix milliseconds, up to which a revocation covers access tokens. It

@@ -67,7 +67,7 @@ func TestCorrectedClockEndsLockout(t *testing.T) {
 	a := testbed.NewAppFixture(t)
 	a.SkipAhead(2 * time.Hour)
 	early := a.NewUserSubject(a.Tenant, "early", entity.Owner)
-	if err := a.Engine.Authn.RevokeTokens(t.Context(), testbed.CallOf(early), a.Mine.ID); err != nil {
+	if err := a.Engine.Authn.RevokeTokens(t.Context(), testbed.CallOf(early), a.Mine.ID, false); err != nil {
 		t.Fatal(err)
 	}
 	a.SkipAhead(-2 * time.Hour)

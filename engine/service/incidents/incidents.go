@@ -21,19 +21,31 @@ import (
 	"cryptoserve/engine/usecase"
 )
 
-// ContainApplication revokes an application's tokens after a compromise. If the "seen" argument is empty, it changes
-// nothing and returns a plan that describes what would be revoked. To carry out the plan, call it again and pass the
-// plan's digest in "seen".
-func (s *Service) ContainApplication(ctx context.Context, c *usecase.Call, id string, disable bool, seen string) (*incident.Plan, error) {
+// ApplicationIncident holds the options for ContainApplication.
+type ApplicationIncident = incident.ApplicationOptions
+
+// ContainApplication revokes an application's credentials after a compromise. If the "seen" argument is empty, it
+// changes nothing and returns a plan that describes what would be revoked. To carry out the plan, call it again and
+// pass the plan's digest in "seen".
+func (s *Service) ContainApplication(
+	ctx context.Context, c *usecase.Call, id string, in ApplicationIncident, seen string,
+) (*incident.Plan, error) {
 	return s.base.RunIncidentPlan(ctx, c, rbac.ContainApplication, id, seen, func(user *entity.User) (*incident.Plan, command.Command, error) {
 		app, err := s.applications.ApplicationFor(c.Subject, user, rbac.ContainApplication, id)
 		if err != nil {
 			return nil, nil, err
 		}
-		view, now := s.store.View(), s.now()
-		plan := incident.Application(credential.In(view), view.Tenant(app.Tenant), app, disable, now.UnixMilli())
+
+		view := s.store.View()
+		keys, err := authn.RevokesOwnKeys(view.Cluster(), app, in.KeepKeys)
+		if err != nil {
+			return nil, nil, err
+		}
+
+		plan := incident.Application(credential.In(view), view.Tenant(app.Tenant), app, in, s.now().UnixMilli())
 		return plan, command.ContainApplication{
-			Tenant: app.Tenant, Application: app.ID, NotBefore: authn.RevocationCutoff(s.base.Clock()), Disable: disable,
+			Tenant: app.Tenant, Application: app.ID, NotBefore: authn.RevocationCutoff(s.base.Clock()),
+			Disable: in.Disable, Keys: keys,
 		}, nil
 	})
 }
@@ -42,9 +54,9 @@ func (s *Service) ContainApplication(ctx context.Context, c *usecase.Call, id st
 // user's applications.
 type UserIncident struct {
 	Offboard, Revoke bool
-	// RevokeKeys is like Revoke, but includes certificates and self-managed keys.
-	RevokeKeys bool
-	NewOwner   string
+	// KeepKeys exempts certificates and self-managed keys from Revoke.
+	KeepKeys bool
+	NewOwner string
 	// Overlap, if not 0, is how long the current credentials of the applications that NewOwner takes over stay valid.
 	Overlap time.Duration
 }
@@ -80,14 +92,15 @@ func (s *Service) ContainUser(ctx context.Context, c *usecase.Call, id string, i
 				}
 			}
 			cmd := command.ContainUser{
-				Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner, Keys: in.RevokeKeys, Deleted: deleted,
+				Tenant: u.Tenant, User: u.ID, Left: in.Offboard, Heir: in.NewOwner, Deleted: deleted,
 			}
 			if in.Overlap != 0 {
 				if err := s.startOverlap(view, u, &cmd, in.Overlap); err != nil {
 					return nil, nil, err
 				}
 			}
-			if in.Revoke || in.RevokeKeys {
+			if in.Revoke {
+				cmd.Keys = !in.KeepKeys
 				cmd.NotBefore = authn.RevocationCutoff(s.base.Clock())
 			}
 			plan := incident.User(personOf(view, u, &cmd), choices, now.UnixMilli())

@@ -87,20 +87,20 @@ func TestApplicationIncident(t *testing.T) {
 		t.Fatal(err)
 	}
 	encrypting := a.Create(a.Admin, applications.ApplicationSpec{Name: "sealing", Grants: testbed.FullGrants("open", "user-pii")})
-	plan, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Admin), encrypting.ID, true, "")
+	plan, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Admin), encrypting.ID, incidents.ApplicationIncident{Disable: true}, "")
 	if err != nil || !slices.Equal(testbed.Listed(plan.Unchanged, "message keys"), []string{"user-pii"}) {
 		t.Errorf("an application that can have message keys: %+v, %v", plan, err)
 	}
-	if _, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Other), a.Mine.ID, false, usecase.AnyPlan); !errors.Is(err, fault.Forbidden) {
+	if _, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Other), a.Mine.ID, incidents.ApplicationIncident{}, usecase.AnyPlan); !errors.Is(err, fault.Forbidden) {
 		t.Errorf("another developer: %v", err)
 	}
-	if _, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID, false, usecase.AnyPlan); err != nil {
+	if _, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Developer), a.Mine.ID, incidents.ApplicationIncident{}, usecase.AnyPlan); err != nil {
 		t.Fatal(err)
 	}
 	if err := encrypt(); !errors.Is(err, fault.Unauthenticated) {
 		t.Errorf("encrypt with the token: got %v, want %v", err, fault.Unauthenticated)
 	}
-	if _, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Admin), a.Mine.ID, true, usecase.AnyPlan); err != nil {
+	if _, err := a.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(a.Admin), a.Mine.ID, incidents.ApplicationIncident{Disable: true}, usecase.AnyPlan); err != nil {
 		t.Fatal(err)
 	}
 	for _, by := range []*rbac.Subject{a.Developer, a.Admin} {
@@ -220,7 +220,7 @@ func TestIncidentPlanFollowsTheEnrollmentRule(t *testing.T) {
 				Revision: 1, Approvals: []entity.ApprovalRule{{Act: entity.ActionEnrollKMIPClient, Approvers: 1}},
 			}})
 		}
-		plan, err := n.Engine.Incidents.ContainApplication(t.Context(), enginetest.UserCall("user_owner"), "app_array", false, "")
+		plan, err := n.Engine.Incidents.ContainApplication(t.Context(), enginetest.UserCall("user_owner"), "app_array", incidents.ApplicationIncident{}, "")
 		n.Check(err)
 		if slices.ContainsFunc(plan.FollowUps, func(i incident.Item) bool { return strings.Contains(i.Command, "kmip enroll") }) != required {
 			t.Errorf("approval required: %t: %+v", required, plan.FollowUps)

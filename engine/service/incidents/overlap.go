@@ -25,7 +25,7 @@ func (in *UserIncident) checkOverlap() error {
 		return fault.BadField("overlap_seconds", "must be positive and at most 30 days")
 	case in.NewOwner == "":
 		return fault.BadField("overlap_seconds", "requires hand_over_to (--hand-over)")
-	case in.Revoke || in.RevokeKeys:
+	case in.Revoke:
 		return fault.BadField("overlap_seconds", "cannot be combined with revoke_applications or revoke_keys, which "+
 			"revoke immediately")
 	}

@@ -32,7 +32,7 @@ func TestHandOverWithOverlap(t *testing.T) {
 	for _, in := range []incidents.UserIncident{
 		{Overlap: time.Hour},
 		{Overlap: 31 * testbed.Day, NewOwner: a.Other.ID},
-		{Overlap: time.Hour, NewOwner: a.Other.ID, RevokeKeys: true},
+		{Overlap: time.Hour, NewOwner: a.Other.ID, Revoke: true, KeepKeys: true},
 	} {
 		if err := handOver(in); fault.Of(err) != fault.Malformed {
 			t.Errorf("%+v: got %v, want it rejected as malformed", in, err)

@@ -171,7 +171,7 @@ func TestInvariant21RevocationsSurviveAWrongClock(t *testing.T) {
 	}
 
 	d.jump(farBehind - farAhead)
-	d.Check(d.Engine.Authn.RevokeTokens(t.Context(), d.Owner(), d.app.ID))
+	d.Check(d.Engine.Authn.RevokeTokens(t.Context(), d.Owner(), d.app.ID, false))
 	if cutoff := time.UnixMilli(d.Engine.Authn.Application(d.app.ID).NotBefore); cutoff.Before(start) {
 		t.Errorf("a slow clock revoked only the tokens from before %v", cutoff)
 	}

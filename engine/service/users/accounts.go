@@ -232,9 +232,9 @@ func (s *Service) DeleteUser(ctx context.Context, c *usecase.Call, id string) er
 	return err
 }
 
-// ResetPassword sets another user's password and revokes their sessions.
+// ResetPassword sets another user's password, removes their passkeys and revokes their sessions.
 func (s *Service) ResetPassword(ctx context.Context, c *usecase.Call, id string, pass []byte) error {
-	_, err := s.changeUser(ctx, c, rbac.ResetPassword, id, func(actor, u *entity.User) (command.Command, error) {
+	reset, err := s.changeUser(ctx, c, rbac.ResetPassword, id, func(actor, u *entity.User) (command.Command, error) {
 		if err := DenySelf(actor, u, "you cannot reset your own password; change it with 'cryptoserve passwd'"); err != nil {
 			return nil, err
 		}
@@ -246,13 +246,30 @@ func (s *Service) ResetPassword(ctx context.Context, c *usecase.Call, id string,
 			return nil, fault.New(fault.Conflict, "engine.user", "the user logs in through an identity provider; "+
 				"reset the password there")
 		}
+		if err := s.checkPasskeysRemovable(u); err != nil {
+			return nil, err
+		}
+
 		encoded, err := s.newPassword(ctx, "password", pass)
 		if err != nil {
 			return nil, err
 		}
 		return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, By: actor.ID}, nil
 	})
-	return err
+	if err != nil || reset == nil {
+		return err
+	}
+
+	return s.checkPasskeysRemovable(reset) // a passkey may have been added while the password was hashed
+}
+
+// checkPasskeysRemovable rejects a password reset that would leave a passkey valid.
+func (s *Service) checkPasskeysRemovable(u *entity.User) error {
+	if len(u.Passkeys) == 0 || s.store.View().Cluster().Since9() {
+		return nil
+	}
+	return fault.NeedsVersion("engine.user", "resetting the password of a user who has passkeys requires", 9,
+		"run 'cryptoserve user remove-passkeys "+u.ID+"' and retry")
 }
 
 // EndUserSessions revokes all sessions of a user.

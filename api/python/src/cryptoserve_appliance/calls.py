@@ -814,9 +814,9 @@ def rotate_tokens(application: str, body: wire.RotateTokensRequest) -> Request[w
     return Request("POST", f"/api/v1/applications/{one(application)}/tokens/rotate", body)
 
 
-def revoke_tokens(application: str) -> Request[dict[str, object]]:
-    """Revokes all tokens of an application."""
-    return Request("POST", f"/api/v1/applications/{one(application)}/tokens/revoke", {})
+def revoke_tokens(application: str, body: Optional[wire.RevokeTokensRequest] = None) -> Request[dict[str, object]]:
+    """Revokes all credentials of an application."""
+    return Request("POST", f"/api/v1/applications/{one(application)}/tokens/revoke", body or {})
 
 
 def add_client_key(application: str, body: wire.AddClientKeyRequest) -> Request[wire.IssuedApplication]:
@@ -918,7 +918,7 @@ def revoke_token(body: wire.TokenRevokeRequest) -> Request[dict[str, object]]:
 
 
 def contain_application(body: wire.ApplicationIncident) -> Request[wire.IncidentPlan]:
-    """Revokes an application's tokens after a token is stolen."""
+    """Revokes all credentials of a compromised application."""
     return Request("POST", "/api/v1/incidents/application", body)
 
 
@@ -1112,7 +1112,7 @@ def enable_user(user: str) -> Request[wire.User]:
 
 
 def reset_password(user: str, body: wire.PasswordRequest) -> Request[dict[str, object]]:
-    """Resets another user's password and revokes their sessions."""
+    """Resets another user's password, removes their passkeys and revokes their sessions."""
     return Request("POST", f"/api/v1/users/{one(user)}/password", body)
 
 

@@ -1196,6 +1196,7 @@ class Grant(TypedDict):
 class ApplicationIncident(TypedDict):
     application: str
     disable: NotRequired[bool]
+    keep_keys: NotRequired[bool]
     plan: NotRequired[str]
 
 
@@ -1204,6 +1205,7 @@ class PersonIncident(TypedDict):
     left: NotRequired[bool]
     revoke_applications: NotRequired[bool]
     revoke_keys: NotRequired[bool]
+    keep_keys: NotRequired[bool]
     hand_over_to: NotRequired[str]
     overlap_seconds: NotRequired[int]
     plan: NotRequired[str]
@@ -1743,6 +1745,10 @@ class KMIPEnrollment(TypedDict):
     servers: list[str]
     warnings: NotRequired[list[str]]
     approval: NotRequired[Approval]
+
+
+class RevokeTokensRequest(TypedDict):
+    keep_keys: NotRequired[bool]
 
 
 class RotateTokensRequest(TypedDict):
