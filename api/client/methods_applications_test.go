@@ -65,7 +65,7 @@ func TestAccessRoutes(t *testing.T) {
 			return err
 		}, `POST /api/v1/applications/app/tokens/rotate {}`, false, false},
 		{"revoke tokens", func(ctx context.Context, c *Client) error { return c.RevokeTokens(ctx, "app") },
-			`POST /api/v1/applications/app/tokens/revoke `, false, false},
+			`POST /api/v1/applications/app/tokens/revoke {}`, false, false},
 		{"verify token", func(ctx context.Context, c *Client) error { _, err := c.VerifyToken(ctx, "t"); return err },
 			`POST /api/v1/auth/verify {"access_token":"t"}`, true, false},
 		{"revoke token", func(ctx context.Context, c *Client) error { return c.RevokeToken(ctx, "t") },
