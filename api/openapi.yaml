@@ -10008,6 +10008,7 @@ components:
       properties:
         name: { $ref: "#/components/schemas/ContextName" }
         description: { type: string }
+        disabled_by_manifest: { type: boolean, description: "Whether `cryptoserve apply` disabled it, and so may enable it without forcing." }
         algorithm: { type: string }
         format: { type: integer, x-extensible-enum: [3, 4, 5], description: "The ciphertext format. 5 is the transit format, which has no key commitment." }
         derivation: { type: string, x-extensible-enum: [salted, deterministic] }
@@ -10710,6 +10711,7 @@ components:
         algorithm: { type: string }
         protection: { type: string, x-extensible-enum: [host, hsm] }
         status: { type: string, x-extensible-enum: [active, disabled] }
+        disabled_by_manifest: { type: boolean, description: "Whether `cryptoserve apply` disabled it, and so may enable it without forcing." }
         key_id: { $ref: "#/components/schemas/KeyID" }
         created_at: { type: string, format: date-time }
         created_by: { type: string, description: "The ID of the application that created the key under a signing grant, if any." }
@@ -11923,6 +11925,8 @@ components:
         environment: { type: string }
         description: { type: string }
         status: { type: string, x-extensible-enum: [active, disabled] }
+        disabled_by_manifest: { type: boolean, description: "Whether `cryptoserve apply` disabled it, and so may enable it without forcing." }
+        withdrawn: { $ref: "#/components/schemas/Withdrawals" }
         grants: { type: array, items: { $ref: "#/components/schemas/Grant" } }
         prefix_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/PrefixGrant" } }
         secret_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SecretGrant" } }
@@ -12169,6 +12173,29 @@ components:
         read: { type: boolean }
         write: { type: boolean, description: "Whether the application may write, delete and destroy secrets. It does not include read." }
 
+    Withdrawals:
+      type: object
+      description: >-
+        What an application lost outside `cryptoserve apply`, which restores it only if forced. Absent if there is nothing.
+      additionalProperties: false
+      properties:
+        revoked: { type: array, items: { $ref: "#/components/schemas/Entitlement" } }
+        pruned:
+          type: array
+          items: { $ref: "#/components/schemas/Entitlement" }
+          description: The exceptions, which `cryptoserve apply` removed itself.
+    Entitlement:
+      type: object
+      description: One permission of a grant, a client key or a workload binding.
+      additionalProperties: false
+      required: [kind, name]
+      properties:
+        kind: { type: string, x-extensible-enum: [context, secret, signing, client-key, binding] }
+        name: { type: string, description: "A context, STORE/PATH, a client key ID or ISSUER/SUBJECT. A final asterisk matches any text." }
+        use: { type: string, description: "The permission, such as decrypt. Absent means all." }
+        max_keys: { type: integer, format: uint32, minimum: 0, maximum: 4294967295 }
+        budget: { $ref: "#/components/schemas/GrantBudget" }
+        claims: { type: string, description: Digests of a binding's claim conditions. }
     GrantBudget:
       type: object
       description: >-
@@ -15346,6 +15373,12 @@ components:
         address_rate: { $ref: "#/components/schemas/Rate", description: The rate limit per client address. }
         subject_rate: { $ref: "#/components/schemas/Rate", description: The rate limit per application or user. }
         context_rate: { $ref: "#/components/schemas/Rate" }
+        deleted_names:
+          type: array
+          items: { type: string, maxLength: 64 }
+          description: >-
+            Digests of the names of recently deleted applications, contexts and keys. Present only in a response to
+            `cryptoserve apply`, whose requests have the header `Manifest-Apply`. An update ignores it.
         decrypt_budget:
           $ref: "#/components/schemas/Budget"
           description: Limits what each application decrypts in each context; absent means no limit.
@@ -15443,6 +15476,7 @@ components:
           description: >-
             The login providers that name the tenant, by ID, or by name if a node's own configuration has them. An update
             cannot change this list.
+        deleted_names: { type: array, items: { type: string, maxLength: 64 }, description: Ignored. }
         reason: { type: string, maxLength: 512, description: The reason for the change; shown to the approvers. }
     Rate:
       type: object

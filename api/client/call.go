@@ -403,6 +403,7 @@ func (c *Client) newRequest(ctx context.Context, op operation, token string, bod
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
 	sendDigest(ctx, req.Header)
+	sendManifestMark(ctx, req.Header)
 	if plan, _ := ctx.Value(planKey{}).(string); plan != "" && op.method != http.MethodGet {
 		req.Header.Set(wire.PlanHeader, plan)
 	}

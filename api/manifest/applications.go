@@ -63,6 +63,13 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	if len(grantChanges(from, to)) > 0 || len(from) != len(to) {
 		p.checkGrants(path+".grants", want.Grants)
 	}
+	if stored.ID == "" && p.holdsDeletedApplication(path, &want) {
+		p.addHeld(Change{Action: "create", Kind: "application", Name: want.label(), phase: phaseApplications}, "it was deleted")
+		return
+	}
+
+	withdrawn := p.withdrawalsOf(&stored)
+	p.holdBackGrants(withdrawn, &want, &current)
 	want.sortGrants()
 	p.deferGrants(&want, &current)
 	id := new(stored.ID)
@@ -74,11 +81,12 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	p.planStatus(switchable{
 		kind: "application", name: want.label(), target: id, disable: rbac.DisableApplication,
 		enable: rbac.EnableApplication, set: setEnabled(p.client.EnableApplication, p.client.DisableApplication),
+		byManifest: stored.DisabledByManifest,
 	}, stored.Status, want.Status, phaseApplications)
 	if p.has(path + ".bindings") {
-		p.planBindings(path+".bindings", id, &want)
+		p.planBindings(path+".bindings", id, &want, withdrawn)
 	}
-	p.planClientKeys(path+".client_keys", id, want.label(), declared.ClientKeys, current.ClientKeys)
+	p.planClientKeys(path+".client_keys", id, want.label(), declared.ClientKeys, current.ClientKeys, withdrawn)
 }
 
 // createApplication creates an application without a key, so that the server issues no tokens.
@@ -149,7 +157,9 @@ func (p *planner) updateApplication(stored wire.Application, current, want *Appl
 }
 
 // planClientKeys adds the declared client keys that the application lacks.
-func (p *planner) planClientKeys(path string, id *string, label string, declared, current []wire.NewClientKey) {
+func (p *planner) planClientKeys(
+	path string, id *string, label string, declared, current []wire.NewClientKey, withdrawn entity.Withdrawals,
+) {
 	count, seen := len(current), map[string]bool{}
 	for i, k := range declared {
 		at := item(path, i)
@@ -163,6 +173,11 @@ func (p *planner) planClientKeys(path string, id *string, label string, declared
 			p.reject(at+".public_key", "is listed twice; remove the duplicate")
 		case existing >= 0:
 			p.checkImmutable(at, diff(current[existing], merge(p.File, at, current[existing], k)), "name")
+		case withdrawn.Blocks(entity.ClientKeyEntitlement(entity.ClientKeyID(public))):
+			p.addHeld(Change{
+				Action: "update", Kind: "application", Name: label, Fields: []FieldChange{{Field: "client_keys", To: k}},
+				phase: phaseCredentials,
+			}, "client keys were revoked")
 		default:
 			if count++; count > entity.MaxClientKeys {
 				p.reject(at, "an application can have at most %d client keys; remove some with "+

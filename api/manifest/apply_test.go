@@ -21,7 +21,7 @@ func TestExportReturnsTheAppliedFile(t *testing.T) {
 	n, text := newFullTenant(t), testdata(t, "full.yaml")
 	m := n.export()
 	withoutClientKeys := text[:strings.Index(text, "    client_keys:")] + text[strings.Index(text, "settings:"):]
-	if got := string(m.YAML()); got != withoutClientKeys {
+	if got := string(m.YAML()); got != strings.ReplaceAll(withoutClientKeys, "    status: active\n", "") {
 		t.Errorf("export differs from testdata/full.yaml:\n%s", got)
 	}
 	windows := []byte{0xff, 0xfe}

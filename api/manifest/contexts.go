@@ -34,6 +34,11 @@ func (p *planner) planContext(path string, declared Context) {
 		p.addManual(Change{Action: "update", Kind: "context", Name: want.Name, Fields: p.createdFields(path, want), phase: phaseUpdate},
 			p.missingContexts[want.Name])
 		return
+	case !exists && p.holdsDeleted(want.Name, entity.DeletedContext, entity.DeletedClientObject):
+		p.checkContext(path, merged, "")
+		p.addHeld(Change{Action: "create", Kind: "context", Name: want.Name, phase: phaseCreateContexts}, "it was deleted")
+		p.missingContexts[want.Name] = "create the context " + encode(want.Name) + " or remove the reference"
+		return
 	case !exists:
 		p.checkContext(path, merged, "")
 		p.createContext(path, want)
@@ -44,7 +49,7 @@ func (p *planner) planContext(path string, declared Context) {
 	}
 	p.planStatus(switchable{
 		kind: "context", name: want.Name, target: &want.Name, disable: rbac.DisableContext, enable: rbac.EnableContext,
-		set: setEnabled(p.client.EnableContext, p.client.DisableContext),
+		set: setEnabled(p.client.EnableContext, p.client.DisableContext), byManifest: stored.DisabledByManifest,
 	}, stored.Status, want.Status, phaseCreateContexts)
 }
 

@@ -34,7 +34,12 @@ type tenant struct {
 
 func newTenant(t *testing.T) *tenant {
 	t.Helper()
-	n := &tenant{Node: enginetest.New(t), t: t}
+	return newTenantOn(t, enginetest.New(t))
+}
+
+func newTenantOn(t *testing.T, node *enginetest.Node) *tenant {
+	t.Helper()
+	n := &tenant{Node: node, t: t}
 	verifier, err := auth.NewVerifier(auth.VerifierConfig{
 		Directory: n.Engine.Authn, Now: n.Clock.Now,
 		Workloads: &auth.WorkloadConfig{

@@ -149,10 +149,7 @@ func (p *planner) checkVaultPaths(path string, a *Application) {
 func (p *planner) checkPatternGrants(path string, a, current *Application) {
 	var prefixes []entity.PrefixGrant
 	for _, g := range a.PrefixGrants {
-		prefixes = append(prefixes, entity.PrefixGrant{
-			Prefix: entity.PrefixOf(g.Pattern), Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
-			Budget: (*entity.Budget)(g.Budget), Manage: g.Manage, MaxKeys: g.MaxKeys,
-		})
+		prefixes = append(prefixes, prefixGrantRecord(g))
 	}
 	var secrets []entity.SecretGrant
 	for i, g := range a.SecretGrants {
@@ -176,6 +173,13 @@ func (p *planner) checkPatternGrants(path string, a, current *Application) {
 		if invalid, ok := errors.AsType[*fault.Error](err); ok {
 			p.reject(path+"."+invalid.Fields[0].Name, "%s", invalid.Fields[0].Detail)
 		}
+	}
+}
+
+func prefixGrantRecord(g wire.PrefixGrant) entity.PrefixGrant {
+	return entity.PrefixGrant{
+		Prefix: entity.PrefixOf(g.Pattern), Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
+		Budget: (*entity.Budget)(g.Budget), Manage: g.Manage, MaxKeys: g.MaxKeys,
 	}
 }
 

@@ -32,7 +32,7 @@ func (p *planner) planKey(path string, declared Key) {
 	}
 	p.planStatus(switchable{
 		kind: "key", name: want.Name, target: &want.Name, disable: rbac.DisableKey, enable: rbac.EnableKey,
-		set: setEnabled(p.client.EnableKey, p.client.DisableKey),
+		set: setEnabled(p.client.EnableKey, p.client.DisableKey), byManifest: stored.DisabledByManifest,
 	}, stored.Status, want.Status, phaseKeys)
 	if want.RotationDays != current.RotationDays {
 		p.add(Change{
@@ -62,13 +62,15 @@ func (p *planner) createKey(path string, k Key) bool {
 			return err
 		},
 	}
-	if command, ok := map[string]string{imported: "import", adopted: "adopt"}[k.Origin]; ok {
+	if p.holdsDeleted(k.Name, entity.DeletedKey, entity.DeletedClientObject) {
+		p.holdBack(&change, "it was deleted")
+	} else if command, ok := map[string]string{imported: "import", adopted: "adopt"}[k.Origin]; ok {
 		change.setManual("the key material comes from outside the appliance; run 'cryptoserve key " + command + "' with these values")
 	} else if remedy := p.missingContexts[k.Context]; remedy != "" {
 		change.setManual(remedy)
 	}
 	p.add(change)
-	return change.Status != Manual
+	return change.Status == ""
 }
 
 func (p *planner) checkKey(path string, k Key) {

@@ -8,6 +8,8 @@
 // A field that an object omits keeps its current value, or takes the API's default if the object is new. A field that
 // is present replaces the current value as a whole, even if it is a list or a mapping. The only exception is
 // Application.ClientKeys.
+//
+// A plan holds back each change that would restore access that was withdrawn outside a manifest; see withdrawn.go.
 package manifest
 
 import (
@@ -47,7 +49,7 @@ const (
 type Context struct {
 	Name             string               `json:"name"`
 	Description      string               `json:"description"`
-	Status           string               `json:"status"`
+	Status           string               `json:"status,omitempty"`
 	Algorithm        string               `json:"algorithm"`
 	Format           int                  `json:"format"`
 	Derivation       string               `json:"derivation"`
@@ -71,7 +73,7 @@ const (
 type Key struct {
 	Name         string `json:"name"`
 	Description  string `json:"description"`
-	Status       string `json:"status"`
+	Status       string `json:"status,omitempty"`
 	Context      string `json:"context"`
 	Algorithm    string `json:"algorithm"`
 	Purpose      string `json:"purpose"`
@@ -110,7 +112,7 @@ type Application struct {
 	Environment   string              `json:"environment"`
 	Team          string              `json:"team"`
 	Description   string              `json:"description"`
-	Status        string              `json:"status"`
+	Status        string              `json:"status,omitempty"`
 	Grants        []wire.Grant        `json:"grants"`
 	PrefixGrants  []wire.PrefixGrant  `json:"prefix_grants"`
 	SecretGrants  []wire.SecretGrant  `json:"secret_grants"`

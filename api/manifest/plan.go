@@ -43,6 +43,7 @@ const (
 	Done    = "done"
 	Pending = "pending" // waiting for approval
 	Manual  = "manual"  // requires another command; see Change.Notes
+	Held    = "held"    // would restore access that was withdrawn outside a manifest
 	Failed  = "failed"
 )
 
@@ -90,7 +91,8 @@ type Plan struct {
 	// Force makes Apply change a context's algorithm or format even if its key serves lookups.
 	Force bool `json:"-"`
 
-	client *client.Client
+	client  *client.Client
+	revives bool // the plan comes from NewForcedPlan
 }
 
 // planner validates a manifest against a tenant's state and collects the changes.
@@ -99,6 +101,7 @@ type planner struct {
 
 	client   *client.Client
 	state    *state
+	forced   bool // hold nothing back
 	caller   wire.WhoAmIResponse
 	rejected func(algorithm string) bool // whether the node's FIPS mode forbids an algorithm for new data
 	readErr  error                       // set if rejected or coversSecret could not ask the node
@@ -118,17 +121,27 @@ type planner struct {
 // NewPlan validates a whole manifest and compares it with the tenant. It changes nothing. If the manifest is invalid,
 // the error is of type Problems. The reason is shown to approvers.
 func NewPlan(ctx context.Context, c *client.Client, f *File, reason string) (*Plan, error) {
-	p, err := newPlanner(ctx, c, f)
+	return newPlan(ctx, c, f, reason, false)
+}
+
+// NewForcedPlan is like NewPlan, but sets Plan.Force and also restores access that was withdrawn outside a manifest.
+func NewForcedPlan(ctx context.Context, c *client.Client, f *File, reason string) (*Plan, error) {
+	return newPlan(ctx, c, f, reason, true)
+}
+
+func newPlan(ctx context.Context, c *client.Client, f *File, reason string, forced bool) (*Plan, error) {
+	p, err := newPlanner(client.WithManifest(ctx, forced), c, f)
 	if err != nil {
 		return nil, cmp.Or(f.err(), err)
 	}
+	p.forced = forced
 	p.planObjects()
 	err = p.planSettings(ctx, reason)
 	if err := cmp.Or(p.err(), p.readErr, err); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(p.changes, func(a, b *Change) int { return cmp.Compare(a.phase, b.phase) })
-	return &Plan{Warnings: p.warnings, Changes: p.changes, client: c}, nil
+	return &Plan{Warnings: p.warnings, Changes: p.changes, Force: forced, client: c, revives: forced}, nil
 }
 
 func newPlanner(ctx context.Context, c *client.Client, f *File) (*planner, error) {
@@ -208,6 +221,7 @@ func (p *planner) add(c Change) {
 type switchable struct {
 	kind, name      string
 	target          *string // what the API's routes take; an application has an ID only after its creation
+	byManifest      bool    // a manifest has disabled the object
 	disable, enable rbac.Action
 	set             func(ctx context.Context, target string, enabled bool) error
 }
@@ -223,6 +237,9 @@ func (p *planner) planStatus(s switchable, from, to string, created phase) {
 		return
 	case to == active:
 		change.Action, change.phase, change.needs = "enable", phaseEnable, s.enable
+		if !s.byManifest {
+			p.holdBack(&change, "it was disabled")
+		}
 	case from == "":
 		change.Action, change.phase, change.needs = "disable", created, s.disable
 	default:
@@ -321,6 +338,7 @@ func (p *Plan) CheckPermissions(ctx context.Context) error {
 // Apply makes the planned changes in order and calls report after each change, whatever its status. It stops at the
 // first failure, because later changes may rely on an earlier restriction.
 func (p *Plan) Apply(ctx context.Context, report func(*Change)) error {
+	ctx = client.WithManifest(ctx, p.revives)
 	for _, c := range p.Changes {
 		var err error
 		if c.Status == Planned {

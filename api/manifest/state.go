@@ -27,6 +27,7 @@ type state struct {
 	applications map[string][]wire.Application // by name
 	bindings     map[string][]wire.Binding     // by application ID
 	settings     wire.Settings
+	deleted      []string // see entity.DeletedName
 }
 
 // readState reads a tenant's state. Bindings cost one request per application, so they are read only on demand.
@@ -60,6 +61,7 @@ func readState(ctx context.Context, c *client.Client, withBindings bool) (*state
 	if s.settings, err = read(ctx, c.Settings); err != nil {
 		return nil, fmt.Errorf("read the settings: %w", err)
 	}
+	s.deleted, s.settings.DeletedNames = s.settings.DeletedNames, nil
 	if withBindings && len(s.issuers) > 0 {
 		if err := s.readBindings(ctx, c, ids); err != nil {
 			return nil, fmt.Errorf("list bindings: %w", err)
@@ -146,8 +148,8 @@ func hasStatus(err error, status int) bool {
 	return ok && rejected.Status == status
 }
 
-// Export returns the tenant's state as a manifest in which every field is set and every list is sorted. The warnings
-// name the objects that a manifest cannot describe.
+// Export returns the tenant's state as a manifest in which every list is sorted and every field is set, except for an
+// active status. The warnings name the objects that a manifest cannot describe.
 func Export(ctx context.Context, c *client.Client) (m *Manifest, warnings []string, err error) {
 	s, err := readState(ctx, c, true)
 	if err != nil {
@@ -183,8 +185,28 @@ func Export(ctx context.Context, c *client.Client) (m *Manifest, warnings []stri
 			m.Applications = append(m.Applications, exported)
 		}
 	}
+	m.omitActiveStatus()
 	m.DeletedContexts, m.Deferrable = m.undeclaredContexts(), m.neededDeferrals()
 	return m, warnings, nil
+}
+
+// omitActiveStatus removes each active status, so that the manifest enables nothing.
+func (m *Manifest) omitActiveStatus() {
+	omit := func(status *string) {
+		if *status == active {
+			*status = ""
+		}
+	}
+
+	for i := range m.Contexts {
+		omit(&m.Contexts[i].Status)
+	}
+	for i := range m.Keys {
+		omit(&m.Keys[i].Status)
+	}
+	for i := range m.Applications {
+		omit(&m.Applications[i].Status)
+	}
 }
 
 func exportAll[W, T any](items map[string]W, convert func(W) T) []T {

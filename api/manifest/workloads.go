@@ -126,6 +126,7 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 	if !current.Discovery && current.JWKS == nil {
 		change.Confirm = true
 		change.Notes = []string{"an incident response revoked this issuer's keys; check that the file has new ones"}
+		p.holdBack(&change, "its keys were revoked")
 	}
 	p.add(change)
 }
@@ -233,7 +234,7 @@ func newBoundWorkload(id *string, label string, b Binding, path string) boundWor
 }
 
 // planBindings makes the declared bindings the application's only ones.
-func (p *planner) planBindings(path string, id *string, app *Application) {
+func (p *planner) planBindings(path string, id *string, app *Application, withdrawn entity.Withdrawals) {
 	if len(app.Bindings) > entity.BindingsMax {
 		p.reject(path, "must have at most %d items", entity.BindingsMax)
 	}
@@ -244,6 +245,7 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 	delete(p.state.bindings, *id) // checkOverlaps adds the bindings that remain in the state
 	seen := map[string]bool{}
 	deleted := map[string]bool{} // filled while the plan runs
+	var held []Binding
 	for i, declared := range app.Bindings {
 		b, at := declared.normalized(), item(path, i)
 		key := b.workloads()
@@ -257,6 +259,12 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 		case exists && encode(b) == encode(bindingOf(stored)):
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, ""))
 			delete(undeclared, key)
+		case !exists && withdrawn.Blocks(b.entitlement()):
+			p.addHeld(Change{
+				Action: "update", Kind: "application", Name: app.label(), Fields: []FieldChange{{Field: "bindings", To: b}},
+				phase: phaseCredentials,
+			}, "bindings were deleted or revoked")
+			held = append(held, b)
 		default:
 			p.checkBinding(at, declared)
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, at))
@@ -271,6 +279,10 @@ func (p *planner) planBindings(path string, id *string, app *Application) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(undeclared)) {
 		b := undeclared[key]
+		if slices.ContainsFunc(held, bindingOf(b).narrows) { // it takes the place of the one that is held back
+			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), bindingOf(b), ""))
+			continue
+		}
 		p.add(Change{
 			Action: "update", Kind: "application", Name: app.label(),
 			Fields: []FieldChange{{Field: "bindings", From: bindingOf(b)}}, phase: phaseRevoke, needs: rbac.DeleteBinding,

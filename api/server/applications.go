@@ -70,6 +70,7 @@ func wireApplication(a *entity.Application) wire.Application {
 		KeptHere: len(a.SealedKey) > 0, CertificateKey: hex.EncodeToString(a.Certificate), CreatedBy: a.CreatedBy,
 		CreatedAt: formatUnixMilli(a.CreatedAt), TokensRevokedAt: formatOptionalTime(a.NotBefore),
 		TenantID: a.Tenant, ClientKeys: wireClientKeys(a),
+		DisabledByManifest: a.DisabledByManifest, Withdrawn: wireWithdrawals(a.Withdrawals()),
 	}
 	if a.Overlap != nil {
 		out.OverlapEndsAt = formatUnixMilli(a.Overlap.Until)

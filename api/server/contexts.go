@@ -30,7 +30,7 @@ func wireContext(info contexts.ContextInfo) wire.Context {
 		Layers: wireLayers(c.Layers), RotationDays: int(c.RotationDays), RotateAfter: c.RotateAfter,
 		SelfService: c.SelfService, MinimumVersion: c.MinimumVersion, Revision: c.Revision,
 		Consistency: c.Consistency.String(), ClientKeySeconds: int(c.ClientKeySeconds), Blocked: info.Blocked,
-		LookupVersion: info.LookupVersion,
+		LookupVersion: info.LookupVersion, DisabledByManifest: c.DisabledByManifest,
 	}
 	for _, name := range c.Allowed {
 		out.AlgorithmPolicy.AllowedAlgorithms = append(out.AlgorithmPolicy.AllowedAlgorithms, string(name))

@@ -78,7 +78,7 @@ func wireKey(info namedkeys.KeyInfo) wire.Key {
 		Algorithm: string(o.Algorithm), Protection: o.Protection.String(), Status: keyStatus(o), KeyID: o.ActiveKey,
 		CreatedAt: formatUnixMilli(o.CreatedAt), FIPS: keyFIPS(o),
 		Versions: make([]wire.KeyVersion, 0, len(info.Versions)), Warnings: info.Warnings,
-		RotationDays: int(o.RotationDays), CreatedBy: o.CreatedBy,
+		RotationDays: int(o.RotationDays), CreatedBy: o.CreatedBy, DisabledByManifest: o.DisabledByManifest,
 	}
 	for _, v := range info.Versions {
 		out.Versions = append(out.Versions, wire.KeyVersion{

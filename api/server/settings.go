@@ -43,6 +43,9 @@ func (s *Server) getSettings(x *exchange) error {
 	}
 	out := wireSettings(settings)
 	out.Providers = s.config.Engine.Tenants.Providers(x.call.Tenant(), s.signIn.Load().Rules)
+	if x.call.Origin != 0 {
+		out.DeletedNames = s.config.Engine.Tenants.DeletedNames(x.call.Tenant())
+	}
 	return x.respond(out)
 }
 

@@ -18,6 +18,14 @@ const (
 // the operation and returns the new plan.
 const PlanHeader = "Act-Plan"
 
+// ManifestHeader marks a request of 'cryptoserve apply'. The server rejects such a request if it would restore access that
+// a request without the header withdrew, unless the value is ManifestForced.
+const (
+	ManifestHeader   = "Manifest-Apply"
+	ManifestUnforced = "unforced"
+	ManifestForced   = "forced"
+)
+
 // NoCustodians is the answer that an operator gives during initial setup to decline recovery shares. Without shares,
 // losing all HSMs makes the cluster unrecoverable.
 const NoCustodians = "none, I accept the loss"

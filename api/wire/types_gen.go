@@ -85,6 +85,8 @@ type Context struct {
 	Consistency string `json:"consistency"`
 	// Key versions below this number cannot be used.
 	MinimumVersion uint32 `json:"minimum_version,omitzero"`
+	// Whether cryptoserve apply disabled it, and so may enable it without forcing.
+	DisabledByManifest bool `json:"disabled_by_manifest,omitempty"`
 	// How long, in seconds, an application may use a message key (a short-lived key that a node issues for client-side
 	// encryption and decryption). 0 disables message keys.
 	ClientKeySeconds int `json:"client_key_seconds,omitzero"`
@@ -817,6 +819,8 @@ type Key struct {
 	Protection string `json:"protection"`
 	// One of: active, disabled.
 	Status string `json:"status"`
+	// Whether cryptoserve apply disabled it, and so may enable it without forcing.
+	DisabledByManifest bool `json:"disabled_by_manifest,omitempty"`
 	// The key version ID.
 	KeyID string `json:"key_id"`
 	// An RFC 3339 time.
@@ -1967,11 +1971,14 @@ type Application struct {
 	Environment string `json:"environment"`
 	Description string `json:"description"`
 	// One of: active, disabled.
-	Status        string         `json:"status"`
-	Grants        []Grant        `json:"grants"`
-	PrefixGrants  []PrefixGrant  `json:"prefix_grants,omitempty"`
-	SecretGrants  []SecretGrant  `json:"secret_grants,omitempty"`
-	SigningGrants []SigningGrant `json:"signing_grants,omitempty"`
+	Status string `json:"status"`
+	// Whether cryptoserve apply disabled it, and so may enable it without forcing.
+	DisabledByManifest bool           `json:"disabled_by_manifest,omitempty"`
+	Withdrawn          *Withdrawals   `json:"withdrawn,omitempty"`
+	Grants             []Grant        `json:"grants"`
+	PrefixGrants       []PrefixGrant  `json:"prefix_grants,omitempty"`
+	SecretGrants       []SecretGrant  `json:"secret_grants,omitempty"`
+	SigningGrants      []SigningGrant `json:"signing_grants,omitempty"`
 	// The kid header of the application's access tokens.
 	KeyID string `json:"key_id"`
 	// The raw Ed25519 public key that verifies the application's access tokens.
@@ -1996,6 +2003,41 @@ type Application struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
+// Withdrawals is used in Application.Withdrawn.
+//
+// What an application lost outside cryptoserve apply, which restores it only if forced. Absent if there is nothing.
+type Withdrawals struct {
+	Revoked []Entitlement `json:"revoked,omitempty"`
+	// The exceptions, which cryptoserve apply removed itself.
+	Pruned []Entitlement `json:"pruned,omitempty"`
+}
+
+// Entitlement is used in Withdrawals.Revoked.
+//
+// One permission of a grant, a client key or a workload binding.
+type Entitlement struct {
+	// One of: context, secret, signing, client-key, binding.
+	Kind string `json:"kind"`
+	// A context, STORE/PATH, a client key ID or ISSUER/SUBJECT. A final asterisk matches any text.
+	Name string `json:"name"`
+	// The permission, such as decrypt. Absent means all.
+	Use     string       `json:"use,omitempty"`
+	MaxKeys uint32       `json:"max_keys,omitempty"`
+	Budget  *GrantBudget `json:"budget,omitempty"`
+	// Digests of a binding's claim conditions.
+	Claims string `json:"claims,omitempty"`
+}
+
+// GrantBudget is used in Entitlement.Budget.
+//
+// The application's decryption budget in the context, over a sliding window. The default comes from the tenant's
+// settings. 0 means no limit.
+type GrantBudget struct {
+	Records uint64 `json:"records,omitempty"`
+	Bytes   uint64 `json:"bytes,omitempty"`
+	Seconds uint32 `json:"seconds"`
+}
+
 // Grant is used in Application.Grants.
 //
 // A permission for an application to use one context.
@@ -2007,16 +2049,6 @@ type Grant struct {
 	Compromised bool `json:"compromised,omitempty"`
 	// The application's decryption budget in the context. The default is the budget in the tenant's settings.
 	Budget *GrantBudget `json:"budget,omitempty"`
-}
-
-// GrantBudget is used in Grant.Budget.
-//
-// The application's decryption budget in the context, over a sliding window. The default comes from the tenant's
-// settings. 0 means no limit.
-type GrantBudget struct {
-	Records uint64 `json:"records,omitempty"`
-	Bytes   uint64 `json:"bytes,omitempty"`
-	Seconds uint32 `json:"seconds"`
 }
 
 // PrefixGrant is used in Application.PrefixGrants.
@@ -5255,6 +5287,9 @@ type Settings struct {
 	// The rate limit per application or user.
 	SubjectRate Rate `json:"subject_rate"`
 	ContextRate Rate `json:"context_rate"`
+	// Digests of the names of recently deleted applications, contexts and keys. Present only in a response to
+	// cryptoserve apply, whose requests have the header Manifest-Apply. An update ignores it.
+	DeletedNames []string `json:"deleted_names,omitempty"`
 	// Limits what each application decrypts in each context; absent means no limit.
 	DecryptBudget *Budget        `json:"decrypt_budget,omitempty"`
 	Approvals     []ApprovalRule `json:"approvals"`

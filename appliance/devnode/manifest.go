@@ -34,7 +34,7 @@ func applyManifest(ctx context.Context, owner *client.Client, given string, log 
 	}
 
 	return plan.Apply(ctx, func(c *manifest.Change) {
-		if c.Status == manifest.Pending || c.Status == manifest.Manual {
+		if c.Status == manifest.Pending || c.Status == manifest.Manual || c.Status == manifest.Held {
 			log.Warn("a change in the manifest is not in effect", "change", c.Title(), "status", c.Status, "notes", c.Notes)
 		}
 	})

@@ -26,9 +26,11 @@ func TestTenantViewIsolates(t *testing.T) {
 	given := argumentsFrom(t, of["ten-a"])
 	of["ten-a"][someObjects{}], of["ten-a"][statetest.Press] = true, true
 	of["ten-a"][keys.LegacyUse(1, statetest.Orchard)] = true
+	of["ten-a"][entity.DeletedName(entity.DeletedContext, statetest.Orchard)] = true
 	edit(db, func(txn *memdb.Txn) {
 		put(txn, tableDeleted, &deletedRecord{Tenant: "ten-a", Version: deletedNameID(statetest.UserID("ten-a", 1), statetest.Orchard, "")})
 		put(txn, tableDeleted, &deletedRecord{Tenant: "ten-a", Version: importMark("", statetest.Orchard)})
+		markDeletedName(txn, "ten-a", entity.DeletedContext, statetest.Orchard)
 	})
 	v := NewView(db, 0)
 	for _, id := range []string{"ten-a", "ten-b"} {

@@ -84,11 +84,13 @@ func disableRevokedApplication(p *planner, r *entity.Application) {
 		note = p.removeReplacedKeys(next, p.backup.View)
 	}
 
+	p.withdrawAll(next)
 	p.revoke(tableApplications, r, next, "is disabled"+note)
 }
 
 func disabledApplication(a *entity.Application) *entity.Application {
 	next := *a
+	next.DisabledByManifest = false
 	if a.Status == entity.Enabled {
 		next.Status = entity.Disabled
 		next.DisabledByAdmin = true
@@ -107,6 +109,7 @@ func (p *planner) addDisabled(a *entity.Application, text string) {
 	next.NotBefore = max(a.NotBefore, p.At)
 	next.OnlyRestored = false
 
+	p.withdrawAll(next)
 	p.addAs(text, p.adding(tableApplications, next))
 }
 
@@ -252,6 +255,7 @@ func mergeApplication(p *planner, current, backup *entity.Application, o order) 
 		p.mergeCredentials(&next, then, o)
 	}
 
+	p.mergeWithdrawals(&next, current, backup, o)
 	if p.merged(tableApplications, current, &next, backup, o) {
 		return
 	}
@@ -261,6 +265,7 @@ func mergeApplication(p *planner, current, backup *entity.Application, o order) 
 		instead.CreatedBy = current.CreatedBy
 		instead.Status = entity.Disabled
 		instead.DisabledByAdmin = true
+		instead.DisabledByManifest = false
 
 		w := p.changing(tableApplications, current, &instead, backup.Stamps, o.partial())
 		if p.change("is disabled instead", w) {
@@ -342,6 +347,7 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 		// The former owner must not regain it.
 		next.Status = entity.Disabled
 		next.DisabledByAdmin = true
+		next.DisabledByManifest = false
 	}
 }
 

@@ -296,12 +296,14 @@ func (p *planner) restrictContext(next, backup *entity.Context, o order) {
 	if o == rolledBack {
 		next.SetAlgorithmPolicy(backup)
 		next.Status = backup.Status
+		next.DisabledByManifest = backup.DisabledByManifest
 		next.SelfService = backup.SelfService
 		next.Consistency = backup.Consistency
 		next.ClientKeySeconds = backup.ClientKeySeconds
 	} else {
 		next.NarrowAlgorithmPolicy(backup)
 		next.Status = stricterStatus(next.Status, backup.Status)
+		next.DisabledByManifest = next.DisabledByManifest && (backup.Status == entity.Enabled || backup.DisabledByManifest)
 		next.SelfService = next.SelfService && backup.SelfService
 		next.Consistency = max(next.Consistency, backup.Consistency)
 		next.ClientKeySeconds = min(next.ClientKeySeconds, backup.ClientKeySeconds)
@@ -423,6 +425,7 @@ func mergeNamedKey(p *planner, current, backup *keys.NamedKey, o order) {
 	if p.applies(o) {
 		staysDisabled := next.Disabled && o != rolledBack
 		next.Disabled = backup.Disabled || staysDisabled
+		next.DisabledByManifest = next.DisabledByManifest && next.Disabled && (!backup.Disabled || backup.DisabledByManifest)
 	}
 
 	p.mergedKey(tableNamedKeys, current, &numbered, &next, backup, o, p.withTransitSettings(current, rotation))

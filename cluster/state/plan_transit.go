@@ -215,6 +215,7 @@ func (p *planner) restrictSuccessor(c *entity.Context) {
 		holder = p.result.Tenant(c.Tenant).Context(c.FormerName)
 		next := *holder
 		next.Status = stricterStatus(next.Status, entity.Disabled) // the new key may have no named key
+		next.DisabledByManifest = false
 		p.change("is disabled, because the key that it replaced is disabled in the backup",
 			p.changing(tableContexts, holder, &next, holder.Stamps, diverged))
 	}
@@ -240,6 +241,7 @@ func (p *planner) restoreOrphan(r *keys.NamedKey) {
 
 	next := *r
 	next.Disabled = true
+	next.DisabledByManifest = false
 	p.addKey(tableNamedKeys, &next, r.Tenant, r.ActiveKey)
 	if !p.isGone(tableNamedKeys, r.Tenant, r.Name) {
 		p.review(t, r,
@@ -310,6 +312,7 @@ func (p *planner) disableHolder(lost, holder *entity.Context) bool {
 
 	next := *holder
 	next.Status = stricterStatus(next.Status, entity.Disabled)
+	next.DisabledByManifest = false
 	if !p.change("", p.changing(tableContexts, holder, &next, holder.Stamps, diverged)) {
 		return false
 	}

@@ -152,7 +152,10 @@ func setApplicationStatus(txn *memdb.Txn, c command.SetApplicationStatus) comman
 		return rejection(fault.Malformed, "the application's status is unknown")
 	}
 
-	return updateApplication(txn, a, func(n *entity.Application) { n.Status = c.Status })
+	return updateApplication(txn, a, func(n *entity.Application) {
+		n.Status = c.Status
+		n.DisabledByManifest = false
+	})
 }
 
 func setApplicationKey(txn *memdb.Txn, c command.SetApplicationKey) command.Outcome {

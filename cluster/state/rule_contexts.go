@@ -98,6 +98,7 @@ func changeContext(txn *memdb.Txn, c command.ChangeContext) command.Outcome {
 	// The command cannot change these fields.
 	next.Derivation = before.Derivation
 	next.Status = before.Status
+	next.DisabledByManifest = before.DisabledByManifest
 	next.CreatedAt = before.CreatedAt
 	next.ActiveKey = before.ActiveKey
 	next.LookupKey = before.LookupKey
@@ -148,7 +149,10 @@ func setContextStatus(txn *memdb.Txn, c command.SetContextStatus) command.Outcom
 		return rejection(fault.Malformed, "the context's status is unknown")
 	}
 
-	return replace(txn, tableContexts, before, func(n *entity.Context) { n.Status = c.Status })
+	return replace(txn, tableContexts, before, func(n *entity.Context) {
+		n.Status = c.Status
+		n.DisabledByManifest = false
+	})
 }
 
 func deleteContext(txn *memdb.Txn, c command.DeleteContext) command.Outcome {

@@ -67,7 +67,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 		others = countOtherApprovers(txn, g.User, g.At)
 	}
 
-	out := apply(txn, inside)
+	out := applyFrom(txn, g.Origin, inside)
 	if out.Refused == 0 {
 		recordAdminRestriction(txn, user, inside)
 		recordAppointment(txn, g.User, inside)

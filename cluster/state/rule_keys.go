@@ -143,7 +143,10 @@ func setKeyDisabled(txn *memdb.Txn, c command.SetKeyDisabled) command.Outcome {
 		return rejection(fault.NotFound, "the key does not exist")
 	}
 
-	return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) { n.Disabled = c.Disabled })
+	return replace(txn, tableNamedKeys, o, func(n *keys.NamedKey) {
+		n.Disabled = c.Disabled
+		n.DisabledByManifest = false
+	})
 }
 
 // Limits on pending imports per tenant and per user. At the limit, a new import evicts an old one. Before protocol

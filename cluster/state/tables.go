@@ -143,9 +143,10 @@ func put(txn *memdb.Txn, table string, record any) {
 		adjustRecordCounts(txn, table, record, 1)
 	}
 
-	next := t.stamped(txn, old, record)
+	next := t.stamped(txn, old, withWithdrawals(txn, old, record))
 	insert(txn, table, next)
 	markUnseenMembers(txn, t, old, next)
+	markCreated(txn, old, next)
 }
 
 // recount is like put for a change that affects the quota counts. old is nil for a new record.
@@ -219,6 +220,7 @@ func drop(txn *memdb.Txn, table string, record any) {
 	if t := tablesByName[table]; t.hasStamps {
 		countWrite(txn)
 		markIfUnseen(txn, t, record)
+		markDropped(txn, record)
 	}
 }
 

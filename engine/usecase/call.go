@@ -23,6 +23,8 @@ type Call struct {
 	// Force makes the loss guard let the request through. The handlers of users' requests set it, and so
 	// does a task that completes a request which was forced.
 	Force bool
+	// Origin is set if the request comes from 'cryptoserve apply'.
+	Origin command.Origin
 	// Warning is set if the response must say that forcing had only part of its effect.
 	Warning string
 	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next audit record for

@@ -168,6 +168,11 @@ func (b *Base) Commit(ctx context.Context, c *Call, cmd command.Command) error {
 		return err
 	}
 
+	if guarded, ok := cmd.(command.Guarded); ok && c.Origin != 0 && b.Store.View().Cluster().Since9() {
+		guarded.Origin = c.Origin
+		cmd = guarded
+	}
+
 	var out command.Outcome
 	err := c.Traced(ctx, func(ctx context.Context) (err error) {
 		out, err = b.Store.Propose(ctx, cmd)

@@ -188,6 +188,8 @@ type TenantView interface {
 	ApplicationOf(user, name, environment string) *entity.Application
 	// ApplicationDeleted reports whether such an application is among the most recently deleted ones.
 	ApplicationDeleted(user, name, environment string) bool
+	// DeletedNames returns the entity.DeletedName of each recently deleted application, context and named key.
+	DeletedNames() []string
 	Applications() []*entity.Application // sorted by ID
 	// ContextVersions returns the versions of a context key, newest first. Versions returns all of the tenant's key
 	// versions, unordered.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,9 @@ import (
 
 // manifestBytes limits the files of one run together.
 const manifestBytes = 4 * inputBytes
+
+// errHeldBack means that a manifest declares access that was withdrawn outside 'cryptoserve apply'.
+var errHeldBack = errors.New("held back")
 
 type applyOptions struct {
 	files       filesFlag
@@ -45,6 +49,9 @@ An omitted field keeps its current value, and an object that the file does not n
 alone. A list of grants or bindings replaces the application's current list. No key is ever
 destroyed, and no credential is printed.
 
+A change that would restore what was disabled, revoked or deleted outside 'apply' is held
+back, unless you pass --force. The rest is applied, and the exit code is 5.
+
 Disabling an object, revoking a grant, removing a binding and changing the settings require
 confirmation on a terminal, or --yes. A change that needs approval is reported as pending.`,
 		Example: `  cryptoserve apply -f tenant.yaml --dry-run
@@ -55,7 +62,7 @@ confirmation on a terminal, or --yes. A change that needs approval is reported a
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "print the changes without making them")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "skip the confirmation prompt")
 	cmd.Flags().StringVar(&o.reason, "reason", "", "`text` stating the reason, shown to approvers")
-	addForceFlag(cmd, &o.force, movesLookups)
+	addForceFlag(cmd, &o.force, "the file restores access that was withdrawn outside 'apply', or "+movesLookups)
 	markRequired(cmd, "file")
 	return cmd
 }
@@ -72,7 +79,8 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 		if err := plan.PreviewRotations(cmd.Context()); err != nil {
 			return err
 		}
-		return a.showApplyResult(o, plan, plan.Count(manifest.Planned) > 0, plan.Changes)
+		err := a.showApplyResult(o, plan, plan.Count(manifest.Planned) > 0, plan.Changes)
+		return cmp.Or(err, heldBackError(plan))
 	}
 	if err := plan.CheckPermissions(cmd.Context()); err != nil {
 		return err
@@ -83,7 +91,6 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 		}
 	}
 
-	plan.Force = o.force
 	pending := plan.Count(manifest.Pending)
 	failure := plan.Apply(cmd.Context(), func(c *manifest.Change) {
 		if a.output != outputJSON {
@@ -95,9 +102,22 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 		a.note("warning: %d manual change(s) are not in effect; see their notes", n)
 	}
 	if err := a.showApplyResult(o, plan, changed, nil); failure == nil {
-		return err
+		return cmp.Or(err, heldBackError(plan))
 	}
 	return &hintError{err: failure, hint: "fix the cause and apply the file again; completed changes are kept"}
+}
+
+// heldBackError returns an error if the plan holds a change back.
+func heldBackError(plan *manifest.Plan) error {
+	n := plan.Count(manifest.Held)
+	if n == 0 {
+		return nil
+	}
+
+	return &hintError{
+		err:  fmt.Errorf("%d change(s) %w, because they would restore access that was withdrawn outside 'apply'", n, errHeldBack),
+		hint: "remove them from the file or, to restore that access, apply it with --force",
+	}
 }
 
 func (a *app) planManifest(cmd *cobra.Command, o *applyOptions) (*manifest.Plan, error) {
@@ -125,7 +145,11 @@ func (a *app) planManifest(cmd *cobra.Command, o *applyOptions) (*manifest.Plan,
 	if err != nil {
 		return nil, err
 	}
-	plan, err := manifest.NewPlan(cmd.Context(), c, file, o.reason)
+	newPlan := manifest.NewPlan
+	if o.force {
+		newPlan = manifest.NewForcedPlan
+	}
+	plan, err := newPlan(cmd.Context(), c, file, o.reason)
 	if err != nil {
 		return nil, err
 	}
@@ -185,6 +209,9 @@ func (a *app) showApplyResult(o *applyOptions, plan *manifest.Plan, changed bool
 		if n := plan.Count(manifest.Manual); n > 0 {
 			summary += fmt.Sprintf(", %d to make manually", n)
 		}
+		if n := plan.Count(manifest.Held); n > 0 {
+			summary += fmt.Sprintf(", %d held back", n)
+		}
 		_, err := fmt.Fprintln(w, summary)
 		return err
 	})
@@ -204,7 +231,8 @@ func (a *app) exportCommand() *cobra.Command {
 		Use: "export", Short: "Print the tenant's configuration as YAML or JSON",
 		Long: `Print the tenant's contexts, keys, policies, issuers, applications and settings in the
 format of 'cryptoserve apply'. The output has no secrets, IDs or timestamps, and the same
-state always gives the same output. It contains no key material, so it is not a backup.`,
+state always gives the same output. It contains no key material, so it is not a backup.
+It omits 'status: active', so applying it enables nothing.`,
 		Example: "  cryptoserve export -o tenant.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := a.client()

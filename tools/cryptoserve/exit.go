@@ -68,7 +68,7 @@ func exitCode(err error) int {
 	switch {
 	case errors.As(err, &usage):
 		return exitUsage
-	case errors.Is(err, errFIPSBlocked):
+	case errors.Is(err, errFIPSBlocked), errors.Is(err, errHeldBack):
 		return exitConflict
 	case errors.Is(err, errFIPSIncomplete), errors.Is(err, errIncomplete), errors.Is(err, errMigrationIncomplete):
 		return exitIncomplete

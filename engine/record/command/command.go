@@ -211,7 +211,18 @@ type Guarded struct {
 	// NoPasskey means that the operation was authorized for a session that did not use a passkey. The command is
 	// rejected if the tenant has since started to require a passkey.
 	NoPasskey bool `cbor:"7,keyasint,omitempty"`
+	// Origin says whether the command comes from a manifest.
+	Origin Origin `cbor:"8,keyasint,omitempty" since:"9"`
 }
+
+// Origin distinguishes the commands of 'cryptoserve apply' from all others, which have the zero value.
+type Origin uint8
+
+// The values are persisted.
+const (
+	FromManifest       Origin = 1 // must not restore access that was withdrawn in another way
+	FromForcedManifest Origin = 2 // may do so
+)
 
 // Outcome is the result of applying a command and is identical on every node. If Refused is nonzero, the command was
 // rejected, and the state is unchanged unless the command's documentation says otherwise. Detail is hashed into the

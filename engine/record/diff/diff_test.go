@@ -68,6 +68,9 @@ var fields = []struct {
 	{entity.Custodians{}, "PrivateKey Commitments Keys.Transfer Keys.Proof", "MadeAt PublicKey ChangedAt First"},
 }
 
+// manifestFields are ignored in every record type. They follow from the changes that are recorded.
+const manifestFields = "DisabledByManifest Withdrawn"
+
 // recoveryFields are ignored in every record type. The state machine maintains them for restores.
 const recoveryFields = "Stamps Rekeyed Contained Passkeys.Born ClientKeys.Born Reserved Erasures Shadowed SealedPath ReturnedAt RestoredAside"
 
@@ -136,7 +139,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 				if !slices.Equal(changes, Of([]command.Write{{Old: base, New: third}, {New: third}, {Old: third}})) {
 					t.Errorf("%T.%s is secret, but the log depends on it: %v", c.record, path, changes)
 				}
-			case recorded == covers(c.ignored+" "+recoveryFields, path):
+			case recorded == covers(c.ignored+" "+manifestFields+" "+recoveryFields, path):
 				t.Errorf("%T.%s: recorded: %v; listed as ignored: %v; either record it (see describe.go) or list it in fields",
 					c.record, path, recorded, recorded)
 			}

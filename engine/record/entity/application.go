@@ -75,6 +75,10 @@ type Application struct {
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
 	// Overlap is set while the credentials from before a hand-over await their revocation.
 	Overlap *Overlap `cbor:"52,keyasint,omitempty" since:"6"`
+	// DisabledByManifest means that only 'cryptoserve apply' disabled the application, so it may enable it.
+	DisabledByManifest bool `cbor:"58,keyasint,omitempty" since:"9"`
+	// Withdrawn is maintained by the state machine. Read it with Withdrawals.
+	Withdrawn *Withdrawals `cbor:"59,keyasint,omitempty" since:"9"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

@@ -87,6 +87,8 @@ type Context struct {
 	ScheduleSet bool `cbor:"30,keyasint,omitempty" since:"9"`
 	// Reserved is the highest version number that a recovery has set aside; see keys.NextNumber.
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
+	// DisabledByManifest means that only 'cryptoserve apply' disabled the context, so it may enable it.
+	DisabledByManifest bool `cbor:"58,keyasint,omitempty" since:"9"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

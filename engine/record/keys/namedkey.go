@@ -131,6 +131,8 @@ type NamedKey struct {
 	Reserved uint32 `cbor:"40,keyasint,omitempty" since:"5"`
 	// CreatedBy is the ID of the application that created the key under a signing grant, if any.
 	CreatedBy string `cbor:"28,keyasint,omitempty" since:"6"`
+	// DisabledByManifest means that only 'cryptoserve apply' disabled the key, so it may enable it.
+	DisabledByManifest bool `cbor:"58,keyasint,omitempty" since:"9"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

@@ -35,6 +35,12 @@ func (s *Service) Providers(tenant string, running map[string]users.ProviderRule
 	return list
 }
 
+// DeletedNames returns the digests of the names that a manifest must not create again. The caller must have authorized a
+// read of the tenant's settings.
+func (s *Service) DeletedNames(tenant string) []string {
+	return s.store.View().Tenant(tenant).DeletedNames()
+}
+
 func admissions(view usecase.View) []clustersettings.Admission {
 	record := view.ClusterSettings()
 	if record == nil {

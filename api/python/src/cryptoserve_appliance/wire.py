@@ -52,6 +52,7 @@ class RefreshResponse(TypedDict):
 class Context(TypedDict):
     name: str
     description: str
+    disabled_by_manifest: NotRequired[bool]
     algorithm: str
     format: int
     derivation: str
@@ -526,6 +527,7 @@ class Key(TypedDict):
     algorithm: str
     protection: str
     status: str
+    disabled_by_manifest: NotRequired[bool]
     key_id: str
     created_at: str
     created_by: NotRequired[str]
@@ -1168,6 +1170,8 @@ class Application(TypedDict):
     environment: str
     description: str
     status: str
+    disabled_by_manifest: NotRequired[bool]
+    withdrawn: NotRequired[Withdrawals]
     grants: list[Grant]
     prefix_grants: NotRequired[list[PrefixGrant]]
     secret_grants: NotRequired[list[SecretGrant]]
@@ -1340,6 +1344,20 @@ class SecretGrant(TypedDict):
     path: str
     read: NotRequired[bool]
     write: NotRequired[bool]
+
+
+class Withdrawals(TypedDict):
+    revoked: NotRequired[list[Entitlement]]
+    pruned: NotRequired[list[Entitlement]]
+
+
+class Entitlement(TypedDict):
+    kind: str
+    name: str
+    use: NotRequired[str]
+    max_keys: NotRequired[int]
+    budget: NotRequired[GrantBudget]
+    claims: NotRequired[str]
 
 
 class GrantBudget(TypedDict):
@@ -3315,6 +3333,7 @@ class Settings(TypedDict):
     address_rate: Rate
     subject_rate: Rate
     context_rate: Rate
+    deleted_names: NotRequired[list[str]]
     decrypt_budget: NotRequired[Budget]
     approvals: list[ApprovalRule]
     destroy_wait_days: int
@@ -3341,6 +3360,7 @@ class ChangeSettingsRequest(TypedDict):
     forbid_transit_format: NotRequired[bool]
     allowed_providers: NotRequired[list[str]]
     providers: NotRequired[list[str]]
+    deleted_names: NotRequired[list[str]]
     reason: NotRequired[str]
 
 

@@ -123,6 +123,7 @@ var maxLengths = map[reflect.Type]map[string]int{
 	},
 	reflect.TypeFor[wire.ChangeSettingsRequest](): {
 		"allowed_providers":    512,
+		"deleted_names":        64,
 		"operator_audit_scope": 64,
 		"passkey_roles":        64,
 		"providers":            512,

@@ -1,0 +1,193 @@
+package manifest
+
+import (
+	"slices"
+	"strings"
+
+	"cryptoserve/api/grantspec"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/entity"
+)
+
+// This file holds back the changes that would restore access that was withdrawn outside a manifest. It predicts the
+// server, which rejects such a change if the withdrawal comes after the plan.
+
+// holdBack sets the status of a change to Held, unless the plan is forced. The reason says what was withdrawn.
+func (p *planner) holdBack(c *Change, reason string) {
+	if !p.forced {
+		c.Status = Held
+		c.Confirm = false
+		c.Notes = []string{reason + " outside 'apply'"}
+	}
+}
+
+// addHeld reports a change that only a forced plan would make.
+func (p *planner) addHeld(c Change, reason string) {
+	p.holdBack(&c, reason)
+	p.add(c)
+}
+
+// holdsDeleted reports whether the plan must not create an object, because one with its name was deleted.
+func (p *planner) holdsDeleted(name string, kinds ...entity.DeletedKind) bool {
+	return slices.ContainsFunc(kinds, func(kind entity.DeletedKind) bool {
+		return p.holdsDigest(entity.DeletedName(kind, name))
+	})
+}
+
+// holdsDeletedApplication is holdsDeleted for an application. An entry without an environment matches every environment.
+func (p *planner) holdsDeletedApplication(path string, app *Application) bool {
+	if !p.has(path + ".environment") {
+		return p.holdsDeleted(app.Name, entity.DeletedApplication)
+	}
+	return p.holdsDigest(entity.DeletedName(entity.DeletedApplication, app.Name, app.Environment))
+}
+
+func (p *planner) holdsDigest(prefix string) bool {
+	matches := func(digest string) bool { return strings.HasPrefix(digest, prefix) }
+	return !p.forced && slices.ContainsFunc(p.state.deleted, matches)
+}
+
+// withdrawalsOf returns what the plan must not give back to an application.
+func (p *planner) withdrawalsOf(a *wire.Application) entity.Withdrawals {
+	if a.Withdrawn == nil || p.forced {
+		return entity.Withdrawals{}
+	}
+	return entity.Withdrawals{Revoked: parseEntitlements(a.Withdrawn.Revoked), Pruned: parseEntitlements(a.Withdrawn.Pruned)}
+}
+
+func parseEntitlements(list []wire.Entitlement) (out []entity.Entitlement) {
+	for _, e := range list {
+		next := entity.Entitlement{Kind: e.Kind, Name: e.Name, Use: e.Use, MaxKeys: e.MaxKeys, Claims: e.Claims}
+		if e.Budget != nil {
+			next.Budget = entity.Budget(*e.Budget)
+		}
+		out = append(out, next)
+	}
+	return out
+}
+
+// entitlement returns the entitlement of a normalized binding.
+func (b Binding) entitlement() entity.Entitlement {
+	bound := newBoundWorkload(nil, "", b, "")
+	return bound.record.Entitlement(b.Issuer)
+}
+
+// narrows reports whether another normalized binding matches every token that b matches.
+func (b Binding) narrows(wider Binding) bool {
+	subjects := entity.WorkloadBinding{Subject: wider.Subject}
+	lacksCondition := func(c wire.ClaimCondition) bool { return !slices.Contains(b.Claims, c) }
+	return b.Issuer == wider.Issuer && subjects.MatchesSubject(b.Subject) && !slices.ContainsFunc(wider.Claims, lacksCondition)
+}
+
+// entitlements returns the permissions of grants, as the server compares them.
+func (p *planner) entitlements(grants ...grantspec.Spec) []entity.Entitlement {
+	lists := grantspec.Split(grants)
+
+	var contexts []entity.Grant
+	for _, g := range lists.Contexts {
+		contexts = append(contexts, entity.Grant{
+			Context: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
+			Budget: (*entity.Budget)(g.Budget),
+		})
+	}
+
+	var patterns entity.PatternGrants
+	for _, g := range lists.Prefixes {
+		patterns.Prefixes = append(patterns.Prefixes, prefixGrantRecord(g))
+	}
+	for _, g := range lists.Secrets {
+		patterns.Secrets = append(patterns.Secrets, entity.SecretGrant(g))
+	}
+	for _, g := range lists.Signing {
+		patterns.Signing = append(patterns.Signing, entity.SigningGrant(g))
+	}
+
+	fallback := grantBudget(settingsOf(p.state.settings).DecryptBudget)
+	return entity.GrantEntitlements(contexts, patterns, (*entity.Budget)(fallback))
+}
+
+// holdBackGrants removes the withdrawn permissions from the grants that an application is to have. Whatever part of such a
+// permission the application still has, it keeps.
+func (p *planner) holdBackGrants(withdrawn entity.Withdrawals, want, current *Application) {
+	if len(withdrawn.Revoked) == 0 {
+		return
+	}
+
+	declared := want.grants()
+	stored := current.grants()
+	has := p.entitlements(stored...)
+
+	var blocked []entity.Entitlement
+	allowed := slices.Clone(declared)
+	for i, g := range declared {
+		for _, e := range entity.Uncovered(p.entitlements(g), has) {
+			if withdrawn.Blocks(e) {
+				blocked = append(blocked, e)
+				copyPermission(&allowed[i], grantspec.Spec{}, e.Use)
+			}
+		}
+	}
+	if len(blocked) == 0 {
+		return
+	}
+
+	allowed = p.keepRemainders(allowed, stored, blocked)
+	for i := range allowed {
+		allowed[i].Compromised = allowed[i].Compromised && allowed[i].Decrypt
+	}
+	allowed = slices.DeleteFunc(allowed, func(g grantspec.Spec) bool { return len(g.Permissions()) == 0 })
+
+	p.addHeld(Change{
+		Action: "update", Kind: "application", Name: want.label(), Fields: grantChanges(allowed, declared),
+		phase: phaseApplications,
+	}, "grants were revoked or narrowed")
+
+	lists := grantspec.Split(allowed)
+	want.Grants = lists.Contexts
+	want.PrefixGrants = lists.Prefixes
+	want.SecretGrants = lists.Secrets
+	want.SigningGrants = lists.Signing
+}
+
+// keepRemainders adds to a list of grants each stored permission that is a part of a blocked one.
+func (p *planner) keepRemainders(grants, stored []grantspec.Spec, blocked []entity.Entitlement) []grantspec.Spec {
+	for _, g := range stored {
+		for _, e := range p.entitlements(g) {
+			isPart := func(b entity.Entitlement) bool {
+				return b.Covers(e) || b.Kind == e.Kind && b.Name == e.Name && b.Use == e.Use
+			}
+			if !slices.ContainsFunc(blocked, isPart) {
+				continue
+			}
+
+			if grantspec.Index(grants, g.Name) < 0 {
+				grants = append(grants, grantspec.Spec{Name: g.Name, Store: g.Store, Budget: g.Budget})
+			}
+			copyPermission(&grants[grantspec.Index(grants, g.Name)], g, e.Use)
+		}
+	}
+	return grants
+}
+
+// copyPermission sets one permission of a grant, with its limit, to that of another grant.
+func copyPermission(to *grantspec.Spec, from grantspec.Spec, use string) {
+	switch use {
+	case entity.UseEncrypt:
+		to.Encrypt = from.Encrypt
+	case entity.UseDecrypt:
+		to.Decrypt = from.Decrypt
+		if from.Decrypt {
+			to.Budget = from.Budget
+		}
+	case entity.UseCompromised:
+		to.Compromised = from.Compromised
+	case entity.UseManage:
+		to.Manage, to.MaxKeys = from.Manage, from.MaxKeys
+	case entity.UseRead:
+		to.Read = from.Read
+	case entity.UseWrite:
+		to.Write = from.Write
+	case entity.UseSigning:
+		to.ManageSigning, to.MaxKeys = from.ManageSigning, from.MaxKeys
+	}
+}
