@@ -96,7 +96,7 @@ func cancelSecretDestruction(txn *memdb.Txn, s *entity.Secret, numbers []uint32)
 			kept.Destruction = keys.Destruction{}
 			kept.Reason = ""
 			kept.Pruned = false
-			kept.Recovered = overwritten
+			kept.Recovered = overwritten || (v.Pruned || v.Recovered) && since9(txn)
 			recount(txn, tableSecretVersions, v, &kept)
 
 			next.Removed = false

@@ -54,6 +54,10 @@ func displacedVersions(txn *memdb.Txn, s *entity.Secret, c command.PutSecret, li
 
 	excess := countKeys(txn, tableSecretVersions, indexUnpruned, "", s.Tenant, s.Store, s.Path) + 1 - int(limit)
 	for v := range scan[entity.SecretVersion](txn, tableSecretVersions, indexUnpruned, entity.Span{}, s.Tenant, s.Store, s.Path) {
+		if v.Recovered && since9(txn) { // it neither counts toward the limit nor is pruned again
+			excess--
+			continue
+		}
 		if len(displaced) >= min(excess, maxPrunedVersions) {
 			break
 		}

@@ -171,7 +171,8 @@ type SecretVersion struct {
 	// displaced it, which scheduled its destruction. The state machine assigns both.
 	ExpiresAt int64 `cbor:"50,keyasint,omitempty" since:"5"`
 	Pruned    bool  `cbor:"51,keyasint,omitempty" since:"5"`
-	// Recovered means that a user has made an overwritten value of a KV version 1 store readable again.
+	// Recovered means that a user has made an overwritten value of a KV version 1 store readable again or, from cluster
+	// protocol version 9, canceled the destruction of a pruned version. From that version, no write prunes it.
 	Recovered bool `cbor:"52,keyasint,omitempty" since:"5"`
 	// Destruction describes the request that set DestroyAt. The state machine assigns it.
 	Destruction keys.Destruction `cbor:"53,keyasint,omitzero" since:"9"`

@@ -25,7 +25,7 @@ func (ref Ref) findListed(c *usecase.Call, tenant usecase.TenantView, versions [
 }
 
 // DeleteSecretVersions makes versions unreadable until they are undeleted. An empty list means the current version.
-// Versions that do not exist or are destroyed are skipped.
+// An application's request skips versions that do not exist or are destroyed, and a user's fails; see checkVersions.
 func (s *Service) DeleteSecretVersions(ctx context.Context, c *usecase.Call, ref Ref, versions []uint32) error {
 	return s.setDeleted(ctx, c, rbac.DeleteSecret, ref, versions)
 }
@@ -44,8 +44,20 @@ func (s *Service) setDeleted(ctx context.Context, c *usecase.Call, action rbac.A
 		if record.Removed {
 			return nil, fault.New(fault.Conflict, op, "the secret is scheduled for destruction; cancel the destruction first")
 		}
+
+		listed := versions
+		if len(listed) == 0 {
+			listed = []uint32{record.Current()}
+		}
+
+		deleted := action == rbac.DeleteSecret
+		check := canSetDeleted(tenant.SecretStore(ref.Store), record, deleted)
+		if err := checkVersions(c, tenant, record, listed, deleted, check); err != nil {
+			return nil, err
+		}
+
 		return command.SetSecretDeleted{
-			Secret: ref.in(c), Versions: versions, Deleted: action == rbac.DeleteSecret, At: s.base.Now().UnixMilli(),
+			Secret: ref.in(c), Versions: versions, Deleted: deleted, At: s.base.Now().UnixMilli(),
 		}, nil
 	})
 }
@@ -113,9 +125,16 @@ func (s *Service) destruction(c *usecase.Call, tenant usecase.TenantView, ref Re
 	if err != nil {
 		return nil, err
 	}
+
+	period := time.Duration(wait) * time.Millisecond
+	start := s.base.Clock().Start(period)
+	if err := checkVersions(c, tenant, record, d.Versions, true, canSchedule(d, start.Add(period))); err != nil {
+		return nil, err
+	}
+
 	return command.ScheduleSecretDestruction{
 		Secret: ref.in(c), Versions: d.Versions, Newest: record.Versions, SecretCreatedAt: record.CreatedAt, Reason: d.Reason,
-		At: s.base.Clock().Start(time.Duration(wait) * time.Millisecond).UnixMilli(), Wait: wait,
+		At: start.UnixMilli(), Wait: wait,
 		Force: s.base.ForceDestruction(c),
 	}, nil
 }
@@ -136,12 +155,22 @@ func (ref Ref) awaitsDestruction(tenant usecase.TenantView) bool {
 // a KV version 1 store, it also makes the listed overwritten values readable.
 func (s *Service) CancelSecretDestruction(ctx context.Context, c *usecase.Call, ref Ref, versions []uint32) error {
 	return s.change(ctx, c, rbac.CancelSecretDestruction, ref, func(tenant usecase.TenantView) (command.Command, error) {
-		if _, err := ref.findListed(c, tenant, versions); err != nil {
+		record, err := ref.findListed(c, tenant, versions)
+		if err != nil {
 			return nil, err
 		}
 		if !ref.awaitsDestruction(tenant) && (len(versions) == 0 || !tenant.SecretStore(ref.Store).Unversioned) {
 			return nil, errNothingToCancel
 		}
+
+		anyState := func(*entity.SecretVersion) error { return nil }
+		if err := checkVersions(c, tenant, record, versions, false, anyState); err != nil {
+			return nil, err
+		}
+		if err := s.checkRecoveryLasts(tenant, record, versions); err != nil {
+			return nil, err
+		}
+
 		return command.ScheduleSecretDestruction{
 			Secret: ref.in(c), Versions: versions, At: s.base.Now().UnixMilli(), Cancel: true,
 		}, nil
