@@ -24,6 +24,10 @@ func (p *planner) planContext(path string, declared Context) {
 		current = contextOf(stored)
 	}
 	merged := merge(p.File, path, current, declared)
+	omitsEnforcement := p.has(path+".algorithm_policy") && !p.has(path+".algorithm_policy.enforcement")
+	if omitsEnforcement && merged.AlgorithmPolicy.Enforcement == "none" { // a declared policy is enforced, as in the API
+		merged.AlgorithmPolicy.Enforcement = "enforce"
+	}
 	if exists {
 		p.postponeDerivation(path, &merged, current.Derivation)
 	}

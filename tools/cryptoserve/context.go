@@ -147,7 +147,7 @@ func (o *contextOptions) register(cmd *cobra.Command) {
 	flags.StringVar(&o.Description, "description", "", "description `text`")
 	flags.StringVar(&o.Algorithm, "algorithm", "", "algorithm `name`; see 'cryptoserve algorithms'")
 	flags.IntVar(&o.Format, "format", 0, "ciphertext `format`, 3 or 4 (default 4)")
-	flags.StringVar(&o.policy.Enforcement, "enforcement", "none", "`mode` of the algorithm policy: none, warn or enforce")
+	flags.StringVar(&o.policy.Enforcement, "enforcement", "enforce", "`mode` of the algorithm policy: none, warn or enforce")
 	flags.StringSliceVar(&o.policy.AllowedAlgorithms, "allow", nil, "`name` of an algorithm that requests may select (repeatable)")
 	flags.StringSliceVar(&o.policy.AllowedCiphers, "allow-cipher", nil, "`cipher` that requests may select: AES or ChaCha20 (repeatable)")
 	flags.StringSliceVar(&o.policy.AllowedModes, "allow-mode", nil, "cipher `mode` that requests may select: gcm, "+
@@ -199,11 +199,11 @@ neither flag is set, the algorithm is AES-256-GCM. --require-quantum-safe change
 default to a hybrid post-quantum algorithm.
 
 --allow, --allow-cipher, --allow-mode, --minimum-bits and --require-quantum-safe define
-the algorithm policy. --enforcement controls what happens when a request violates it.
-Without any of these flags, the mode is enforce, and only --layers can add requirements.`,
+the algorithm policy. A request that violates it is rejected, unless --enforcement sets
+another mode. Without any of these flags, only --layers can add requirements.`,
 		Example: `  cryptoserve context create invoices --description "customer invoices"
-  cryptoserve context create archive --require-quantum-safe --enforcement enforce
-  cryptoserve context create cards --allow AES-256-GCM --minimum-bits 256 --enforcement enforce`,
+  cryptoserve context create archive --require-quantum-safe
+  cryptoserve context create cards --allow AES-256-GCM --minimum-bits 256`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			req := wire.CreateContextRequest{
 				Name: args[0], Description: o.Description, Algorithm: o.Algorithm, Format: o.Format, Derivation: derivation,
@@ -237,7 +237,6 @@ Without any of these flags, the mode is enforce, and only --layers can add requi
 		},
 	}
 	o.register(cmd)
-	cmd.Flags().Lookup("enforcement").Usage += "; the default applies only with another policy flag"
 	cmd.Flags().StringVar(&derivation, "derivation", "", "key derivation `mode`: salted (default) or deterministic")
 	return cmd
 }
@@ -250,6 +249,9 @@ func (a *app) contextChangeCommand() *cobra.Command {
 		Long: `Update the settings given by flags and leave the others unchanged. If the context was
 modified concurrently, nothing is changed and the exit code is 5.
 
+A flag of the algorithm policy also turns enforcement on if its mode is none, unless you
+give --enforcement.
+
 Changing the algorithm or format creates a new key version. Existing ciphertexts can still
 be decrypted. If the key serves lookups, such a change needs --force.`,
 		Example: `  cryptoserve context change invoices --rotation-days 90
@@ -261,6 +263,8 @@ be decrypted. If the key serves lookups, such a change needs --force.`,
 					return err
 				}
 			}
+
+			setsPolicy := slices.ContainsFunc(algorithmPolicyFlags, cmd.Flags().Changed)
 			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.ContextDetail, error) {
 				now, err := c.Context(ctx, args[0])
 				if err != nil {
@@ -270,6 +274,9 @@ be decrypted. If the key serves lookups, such a change needs --force.`,
 					o.Revision, o.Description, o.SelfService, o.Consistency = now.Revision, now.Description, now.SelfService, now.Consistency
 					o.ClientKeySeconds = now.ClientKeySeconds
 					o.policy, o.rotationDays, o.RotateAfter = now.AlgorithmPolicy, now.RotationDays, uint32(min(now.RotateAfter, 1<<32-1))
+					if setsPolicy && o.policy.Enforcement == "none" {
+						o.policy.Enforcement = "enforce"
+					}
 				})
 				o.AlgorithmPolicy, o.RotationDays, o.Layers = &o.policy, &o.rotationDays, now.Layers
 				if layers != nil {
