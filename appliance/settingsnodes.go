@@ -44,10 +44,22 @@ func (n localSettings) Check(proposed clustersettings.Values) (check clustersett
 	check.Restart, check.HSMDown = n.cfg.Pending(next), n.hsm.Status().Down
 	check.Before, check.After = cmp.Or(a.wanted, a.file).Referenced(), next.Referenced()
 	check.Disabled = n.disabledProtocols(next)
+	check.RemovedTargets = removedTargets(cmp.Or(a.wanted, a.file), next)
 	check.Overridden = slices.DeleteFunc(next.Overridden(), func(key string) bool {
 		return proposed[key] == nil && !slices.Contains(changed, key)
 	})
 	return check, nil
+}
+
+// removedTargets returns the names of the backup targets that only the current configuration has.
+func removedTargets(current, next *config.Config) (names []string) {
+	for _, target := range current.Backup.Targets {
+		kept := slices.ContainsFunc(next.Backup.Targets, func(t config.BackupTargetConfig) bool { return t.Name == target.Name })
+		if !kept {
+			names = append(names, target.Name)
+		}
+	}
+	return names
 }
 
 // Probe contacts the servers that the given parts of the proposed cluster settings name.

@@ -31,9 +31,9 @@ var clusterSettingsOperations = map[string]operation{
 	"changeClusterSettings": {
 		setup: []string{setMetricsToken},
 		request: changeClusterSettings + `{"set":{"service_name":"keys.example.org","metrics.token":"hunter3"},` +
-			`"unset":["limits.streams"],"revision":1,"dry_run":false,"confirm":true}`,
+			`"unset":["limits.streams"],"revision":1,"dry_run":false,"confirm":true,"force":false}`,
 	},
-	"adoptClusterSettings": {request: adoptClusterSettings + `{"node":"node_2","revision":0,"dry_run":false,"confirm":true}`},
+	"adoptClusterSettings": {request: adoptClusterSettings + `{"node":"node_2","revision":0,"dry_run":false,"confirm":true,"force":false}`},
 	"approveClusterSettings": {
 		prepare: (*fixture).requireTwoOperators, setup: []string{setMetricsToken}, token: sessionToken(bob),
 		request: strings.TrimSuffix(approveSettings, "}") + `,"dry_run":false}`,
@@ -194,7 +194,7 @@ func TestTheAuditArchiveKeepsItsTarget(t *testing.T) {
 	f := newFixture(t)
 	f.expectSettings(alice, changeClusterSettings+`{"set":{"backup.targets":[{"name":"s3"}],"audit.archive":"s3"}}`, http.StatusOK, 1)
 	f.expectSettings(alice, changeClusterSettings+`{"unset":["backup.targets"]}`, http.StatusBadRequest, 1, "audit archive")
-	f.expectSettings(alice, changeClusterSettings+`{"unset":["backup.targets","audit.archive"]}`, http.StatusOK, 2)
+	f.expectSettings(alice, changeClusterSettings+`{"unset":["backup.targets","audit.archive"],"force":true}`, http.StatusOK, 2)
 }
 
 func TestQuotaSettings(t *testing.T) {
@@ -213,16 +213,46 @@ func TestQuotaSettings(t *testing.T) {
 	f.expectSettings(alice, create("second"), http.StatusCreated, 2)
 }
 
-func TestAFailedProbeIsReportedAndStopsNothing(t *testing.T) {
+func TestAFailedProbeNeedsForcing(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	const sink = changeClusterSettings + `{"set":{"audit.sinks":[{"name":"siem"}]}`
+	const sink = changeClusterSettings + `{"set":{"audit.sinks":[{"name":"down"}]}`
 	results := []string{
-		`"setting":"audit.sinks[siem]","result":"failed","detail":"contacted"`,
+		`"setting":"audit.sinks[down]","result":"failed","detail":"connection refused"`, `"risks":["the check of`,
 		`"not-checked","detail":"the node did not complete the check"`, `"not-checked","detail":"the node did not respond"`,
 	}
 	f.expectSettings(alice, sink+`,"dry_run":true}`, http.StatusOK, 0, results...)
-	f.expectSettings(alice, sink+`}`, http.StatusOK, 1, results...)
+	f.expectSettings(alice, sink+`,"confirm":true}`, http.StatusConflict, 0, "connection refused", "--force")
+	f.expectSettings(alice, sink+`,"force":true}`, http.StatusOK, 1, results...)
+}
+
+func TestRemovingABackupTargetNeedsForcing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	const targets = changeClusterSettings + `{"set":{"backup.targets":`
+	f.expectSettings(alice, targets+`[{"name":"a"}]}}`, http.StatusOK, 1)
+	f.expectSettings(alice, targets+`[{"name":"a"},{"name":"b"}]}}`, http.StatusOK, 2)
+
+	f.expectSettings(alice, targets+`[{"name":"b"}]},"confirm":true}`, http.StatusConflict, 2, "backup target a")
+	f.expectSettings(alice, changeClusterSettings+`{"unset":["backup.targets"]}`, http.StatusConflict, 2, "backup target b")
+	f.expectSettings(alice, targets+`[{"name":"b"}]},"force":true}`, http.StatusOK, 3)
+}
+
+func TestTheSecondOperatorApprovesTheForcing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.requireTwoOperators()
+	const target = changeClusterSettings + `{"set":{"backup.targets":[{"name":"down"}]}`
+	f.expectSettings(alice, target+`}`, http.StatusConflict, 0, "--force")
+	f.expectSettings(alice, target+`,"force":true}`, http.StatusOK, 0, `"pending"`, "_forced")
+
+	f.expectSettings(bob, approveSettings, http.StatusOK, 1, `"applied"`)
+
+	const removal = changeClusterSettings + `{"unset":["backup.targets"]`
+	f.expectSettings(alice, removal+`,"force":true}`, http.StatusOK, 1, `"pending"`)
+	f.expectSettings(bob, showClusterSettings, http.StatusOK, 1, "The requester forced this change")
+	f.expectSettings(bob, removal+`}`, http.StatusConflict, 1, "--force")
+	f.expectSettings(bob, removal+`,"force":true}`, http.StatusOK, 2, `"applied"`)
 }
 
 func TestAProbeUsesNoStoredSecretAtAnUnapprovedPlace(t *testing.T) {
@@ -233,7 +263,7 @@ func TestAProbeUsesNoStoredSecretAtAnUnapprovedPlace(t *testing.T) {
 		return changeClusterSettings + fmt.Sprintf(`{"set":{"audit.archive":%q,"backup.targets":[`+
 			`{"name":"s3","s3":{"bucket":%q,"secret_key":%q}}]}}`, map[string]string{"b": "s3"}[bucket], bucket, secret)
 	}
-	const contacted, withheld = `s3]","result":"failed"`, `","result":"not-checked","detail":"the stored secret`
+	const contacted, withheld = `s3]","result":"passed"`, `","result":"not-checked","detail":"the stored secret`
 	f.expectSettings(alice, target("a", "hunter2"), http.StatusOK, 0, contacted)
 	f.expectSettings(bob, approveSettings, http.StatusOK, 1)
 	f.expectSettings(alice, target("b", "hunter3"), http.StatusOK, 1, contacted)

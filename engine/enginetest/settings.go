@@ -2,6 +2,7 @@ package enginetest
 
 import (
 	"context"
+	"strings"
 
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
@@ -37,7 +38,8 @@ func (p *Peers) ExportSettings(_ context.Context, node string) (clustersettings.
 	}, nil
 }
 
-// ProbeSettings implements settings.SettingsNodes. Every probe fails, and node_2 runs a version without probes.
+// ProbeSettings implements settings.SettingsNodes. The probe of an entry named "down" fails, and node_2 runs a
+// version without probes.
 func (p *Peers) ProbeSettings(
 	_ context.Context, node string, _ clustersettings.Values, parts []string,
 ) (probes []clustersettings.Probe, err error) {
@@ -45,7 +47,11 @@ func (p *Peers) ProbeSettings(
 		return nil, errUnreachable
 	}
 	for _, part := range parts {
-		probes = append(probes, clustersettings.Probe{Part: part, Result: clustersettings.Failed, Detail: "contacted"})
+		probe := clustersettings.Probe{Part: part, Result: clustersettings.Passed}
+		if strings.HasSuffix(part, "[down]") {
+			probe.Result, probe.Detail = clustersettings.Failed, "connection refused"
+		}
+		probes = append(probes, probe)
 	}
 	return probes, nil
 }

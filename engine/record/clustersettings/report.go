@@ -38,6 +38,8 @@ type Check struct {
 	Before, After Values
 	// Disabled lists the protocols that the node would stop serving.
 	Disabled []ProtocolUse
+	// RemovedTargets names the backup targets that the node would lose, which may be from its initial setup.
+	RemovedTargets []string `json:",omitempty"`
 }
 
 // ProtocolUse counts a protocol's authenticated requests since a node started.

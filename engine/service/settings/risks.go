@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -53,21 +52,16 @@ func (p *settingsProposal) removedTargetRisks() (risks loss.Risks) {
 		return nil
 	}
 
-	removed := map[string]bool{}
+	remaining := clustersettings.EntryNames(p.next[keyTargets])
+	removed := slices.DeleteFunc(clustersettings.EntryNames(p.before[keyTargets]), func(name string) bool {
+		return slices.Contains(remaining, name)
+	})
 	for _, n := range p.Nodes {
-		if slices.Contains(n.Overridden, keyTargets) {
-			continue
-		}
-
-		remaining := clustersettings.EntryNames(overlay(p.next, n.After)[keyTargets])
-		for _, name := range clustersettings.EntryNames(overlay(p.before, n.Before)[keyTargets]) {
-			if !slices.Contains(remaining, name) {
-				removed[name] = true
-			}
-		}
+		removed = append(removed, n.RemovedTargets...)
 	}
+	slices.Sort(removed)
 
-	for _, name := range slices.Sorted(maps.Keys(removed)) {
+	for _, name := range slices.Compact(removed) {
 		risks = append(risks, loss.Risk{
 			Evidence: "the change removes the backup target " + name + " and its stored credentials",
 			SafeWay:  "a list replaces the whole list, so include every target that you want to keep",
