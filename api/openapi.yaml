@@ -3226,7 +3226,8 @@ paths:
       operationId: deleteSecretVersions
       summary: Makes versions of a secret unreadable until they are undeleted
       description: >-
-        Without `versions`, the latest version is deleted. Unknown version numbers are skipped.
+        Without `versions`, the latest version is deleted. A user's request changes nothing if a version does not exist
+        (404) or is scheduled for destruction (409). An application's request skips such versions.
       tags: [secrets]
       x-roles: [application, admin, owner]
       x-states: [operational, degraded]
@@ -11967,6 +11968,14 @@ components:
         decrypt: { type: boolean }
         compromised: { type: boolean, description: Whether the application may decrypt with key versions marked as compromised. }
         budget: { $ref: "#/components/schemas/GrantBudget", description: The application's decryption budget in the context. The default is the budget in the tenant's settings. }
+        named_keys:
+          type: string
+          maxLength: 16
+          x-extensible-enum: [all, encrypt, decrypt, none]
+          description: >-
+            The permissions that extend to the context's named keys; all of them if a response omits the field. A permission
+            that a developer adds does not, and only an administrator can change that. A request that omits the field keeps
+            the value for the permissions that the grant already has.
     ApplicationIncident:
       type: object
       additionalProperties: false

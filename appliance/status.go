@@ -249,6 +249,7 @@ func (n *node) localFindings(state *wire.State) []finding.Finding {
 	list = append(list, finding.CheckUnstableStores(n.unstableStores())...)
 	list = append(list, n.auditFindings()...)
 	list = append(list, n.quotaFindings()...)
+	list = append(list, finding.CheckUnreviewedGrants(n.engine.Applications.HasUnreviewedGrants())...)
 	list = append(list, n.directoryFindings()...)
 	list = append(list, n.portFindings()...)
 	list = append(list, n.issuerFindings()...)

@@ -862,7 +862,8 @@ func (c *Client) ChangeSecretMetadata(ctx context.Context, store string, req wir
 
 // DeleteSecretVersions makes versions of a secret unreadable until they are undeleted.
 //
-// Without versions, the latest version is deleted. Unknown version numbers are skipped.
+// Without versions, the latest version is deleted. A user's request changes nothing if a version does not exist
+// (404) or is scheduled for destruction (409). An application's request skips such versions.
 //
 // It calls POST /api/v1/secret-stores/{store}/delete. It is not retried if the outcome of an attempt is unknown.
 func (c *Client) DeleteSecretVersions(ctx context.Context, store string, req wire.SecretVersionsRequest) error {

@@ -26,6 +26,8 @@ type Spec struct {
 	Read, Write, ManageSigning            bool
 	MaxKeys                               uint32
 	Budget                                *wire.GrantBudget
+	// NamedKeys is wire.Grant.NamedKeys.
+	NamedKeys string
 	// Store is the STORE in the name of a secret grant. If it is empty, STORE ends at the first slash; see Resolve.
 	Store string
 }
@@ -101,7 +103,10 @@ func Of(a *wire.Application) []Spec {
 // Specs returns the grants of all lists.
 func (l Lists) Specs() (list []Spec) {
 	for _, g := range l.Contexts {
-		list = append(list, Spec{Name: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised, Budget: g.Budget})
+		list = append(list, Spec{
+			Name: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised, Budget: g.Budget,
+			NamedKeys: g.NamedKeys,
+		})
 	}
 	for _, g := range l.Prefixes {
 		list = append(list, Spec{
@@ -131,6 +136,7 @@ func Split(list []Spec) Lists {
 		case Context:
 			l.Contexts = append(l.Contexts, wire.Grant{
 				Context: s.Name, Encrypt: s.Encrypt, Decrypt: s.Decrypt, Compromised: s.Compromised, Budget: s.Budget,
+				NamedKeys: s.NamedKeys,
 			})
 		case Prefix:
 			l.Prefixes = append(l.Prefixes, wire.PrefixGrant{

@@ -51,6 +51,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	current := p.state.applicationOf(stored)
 	current.Status = cmp.Or(current.Status, active)
 	want := merge(p.File, path, current, declared)
+	want.Grants = withCoverage(want.Grants, current.Grants)
 	p.checkText(path, "name", want.Name, current.Name, entity.ApplicationNameMax)
 	p.checkText(path, "environment", want.Environment, current.Environment, entity.EnvironmentMax)
 	p.checkText(path, "team", want.Team, current.Team, entity.TeamMax)

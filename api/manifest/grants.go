@@ -112,6 +112,8 @@ func (p *planner) checkGrants(path string, grants []wire.Grant) {
 			p.reject(at, "must set encrypt, decrypt or both to true")
 		case g.Compromised && !g.Decrypt:
 			p.reject(at+".compromised", "requires decrypt")
+		case !entity.KeyCoverage(g.NamedKeys).Valid():
+			p.reject(at+".named_keys", "must be all, encrypt, decrypt or none")
 		}
 		if g.Budget != nil {
 			p.check(at+".budget.seconds", (&entity.Budget{Seconds: g.Budget.Seconds}).Validate())

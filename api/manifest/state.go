@@ -272,6 +272,7 @@ func (s *state) applicationOf(a wire.Application) Application {
 		Grants: a.Grants, PrefixGrants: a.PrefixGrants, SecretGrants: a.SecretGrants, SigningGrants: a.SigningGrants,
 	}
 	out.sortGrants()
+	out.Grants = withoutFullCoverage(out.Grants)
 	for _, b := range s.bindings[a.ID] {
 		out.Bindings = append(out.Bindings, bindingOf(b))
 	}

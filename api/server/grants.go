@@ -10,7 +10,7 @@ import (
 func wireGrant(g entity.Grant) wire.Grant {
 	return wire.Grant{
 		Context: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
-		Budget: (*wire.GrantBudget)(g.Budget),
+		Budget: (*wire.GrantBudget)(g.Budget), NamedKeys: string(g.NamedKeys),
 	}
 }
 
@@ -26,7 +26,7 @@ func parseGrants(list []wire.Grant) []entity.Grant {
 	for _, g := range list {
 		grants = append(grants, entity.Grant{
 			Context: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
-			Budget: (*entity.Budget)(g.Budget),
+			Budget: (*entity.Budget)(g.Budget), NamedKeys: entity.KeyCoverage(g.NamedKeys),
 		})
 	}
 	return grants

@@ -49,8 +49,9 @@ var updateRequests = map[string]struct {
 		prefix_grants.encrypt prefix_grants.decrypt prefix_grants.compromised prefix_grants.budget
 		prefix_grants.budget.records prefix_grants.budget.bytes prefix_grants.budget.seconds prefix_grants.manage
 		prefix_grants.max_keys secret_grants secret_grants.store secret_grants.path secret_grants.read
-		secret_grants.write signing_grants signing_grants.context signing_grants.max_keys`},
-	"changeClusterSettings": {wire.ChangeClusterSettingsRequest{}, "set unset revision dry_run confirm"},
+		secret_grants.write signing_grants signing_grants.context signing_grants.max_keys
+		grants.named_keys`}, // it has no zero; TestOnlyAnAdministratorExtendsAGrantToNamedKeys shows that it is kept
+	"changeClusterSettings": {wire.ChangeClusterSettingsRequest{}, "set unset revision dry_run confirm force"},
 	"changeContext": {wire.ChangeContextRequest{}, `
 		force revision description algorithm format algorithm_policy algorithm_policy.enforcement
 		algorithm_policy.allowed_algorithms algorithm_policy.minimum_bits algorithm_policy.require_quantum_safe

@@ -2049,6 +2049,10 @@ type Grant struct {
 	Compromised bool `json:"compromised,omitempty"`
 	// The application's decryption budget in the context. The default is the budget in the tenant's settings.
 	Budget *GrantBudget `json:"budget,omitempty"`
+	// The permissions that extend to the context's named keys; all of them if a response omits the field. A permission
+	// that a developer adds does not, and only an administrator can change that. A request that omits the field keeps
+	// the value for the permissions that the grant already has. One of: all, encrypt, decrypt, none.
+	NamedKeys string `json:"named_keys,omitempty"`
 }
 
 // PrefixGrant is used in Application.PrefixGrants.

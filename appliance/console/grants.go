@@ -45,6 +45,7 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 			continue
 		case grantspec.Context:
 			name = linkCell(g.Name, "contexts", g.Name)
+			name.Note = g.NamedKeysNote()
 		case grantspec.Prefix:
 		}
 		grants.Rows = append(grants.Rows, []cell{
@@ -128,7 +129,7 @@ var grantOperation = &operation{
 		if err := g.Check(); err != nil {
 			return outcome{}, &fieldError{"may", "must fit the kind of grant: " + err.Error()}
 		}
-		return outcome{}, changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Put(list, g) })
+		return outcome{}, changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Put(list, g) }, g)
 	},
 }
 
@@ -188,8 +189,8 @@ var revokeGrantOperation = &operation{
 }
 
 // changeGrants applies edit to an application's grants. The API rejects the update if the grants were modified
-// concurrently.
-func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec.Spec) error {
+// concurrently. granted lists those that the user has named.
+func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec.Spec, granted ...grantspec.Spec) error {
 	a, err := v.api.Application(v.ctx, id)
 	if err != nil {
 		return err
@@ -198,6 +199,15 @@ func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec
 	if err := grantspec.Resolve(v.ctx, grants, v.api.SplitSecretName); err != nil {
 		return err
 	}
+
+	if grantspec.Repeats(&a, granted) {
+		me, err := v.api.WhoAmI(v.ctx)
+		if err != nil {
+			return err
+		}
+		grantspec.Confirm(grants, &a, granted, &me.User)
+	}
+
 	_, err = v.api.ChangeApplication(v.ctx, id, grantspec.Change(a.Team, a.Description, grantspec.Of(&a), grants))
 	return err
 }

@@ -158,6 +158,7 @@ var Kinds = []Kind{
 	cluster("expiry-due", Notice, "Credentials or certificates expire soon and have not been replaced"),
 	cluster("approval-rule-unmet", Notice, "A tenant has too few independent admins to meet an approval rule"),
 	acceptable(cluster(membership.CodeDualControlOff, Notice, "One of several operators can act alone")),
+	cluster("grant-covers-named-keys", Notice, "A self-service grant covers named keys without an administrator's review"),
 	cluster("issuer-keys-revoked", Notice, "The keys of a workload issuer were revoked"),
 	node("address-unreachable", Notice, "Other hosts cannot reach a configured address"),
 	node("clock-unsynchronized", Notice, "No time service keeps the host's clock correct"),

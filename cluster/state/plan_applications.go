@@ -416,6 +416,7 @@ func (p *planner) narrowGrants(next, backup *entity.Application) {
 			g.Encrypt = g.Encrypt && limit.Encrypt
 			g.Decrypt = g.Decrypt && limit.Decrypt
 			g.Compromised = g.Compromised && limit.Compromised
+			g.NamedKeys = narrowedCoverage(g, backup)
 			if g.Budget != nil || !hasDefault {
 				g.Budget = limit.Budget.Stricter(g.Budget)
 			}
@@ -431,6 +432,18 @@ func (p *planner) narrowGrants(next, backup *entity.Application) {
 		next.Grants = grants
 		next.RevokedByAdmin = updatedAdminRevocations(before.RevokedByAdmin, before.Grants, grants)
 	}
+}
+
+// narrowedCoverage limits a grant's permissions on named keys to those that the application has in the backup.
+func narrowedCoverage(g entity.Grant, backup *entity.Application) entity.KeyCoverage {
+	limit, _ := backup.ForNamedKey("").EffectiveGrant(g.Context)
+	encrypt, decrypt := g.OnNamedKeys()
+
+	coverage := g.CoverageOf(encrypt && limit.Encrypt, decrypt && limit.Decrypt)
+	if !coverage.Limited() && !g.NamedKeys.Limited() {
+		return g.NamedKeys
+	}
+	return coverage
 }
 
 func (r *deletedRecord) holdsLastKeys() bool { return strings.HasPrefix(r.Version, lastKeysPrefix) }

@@ -43,6 +43,28 @@ func DeniedInContext(s *rbac.Subject, action rbac.Action, name string) error {
 	return permissionDenied(s, action, scope, name)
 }
 
+// CheckKeyCoverage returns an error if an application's grant allows an action in a named key's context, but does not
+// extend to the key. It returns nil if there is no key or no such grant, which the caller must report as a missing key.
+func CheckKeyCoverage(s *rbac.Subject, app *entity.Application, action rbac.Action, k *keys.NamedKey) error {
+	if k == nil || rbac.ApplicationMayKey(s, app, action, k) || !rbac.ApplicationMay(s, app, action, k.Context) {
+		return nil
+	}
+
+	g, _ := app.Grant(k.Context)
+	fix := "cryptoserve app grant " + s.ID + " " + k.Context + " --add"
+	if rbac.ClassOf(action) != keys.ClassUnknown {
+		fix += " --" + strings.Join(rbac.GrantPermissions(action), " --")
+	} else if g.Encrypt {
+		fix += " --encrypt"
+	} else {
+		fix += " --decrypt"
+	}
+
+	return fault.New(fault.Forbidden, "engine.authorize", "permission denied: application "+s.ID+" may not perform "+
+		string(action)+` with key "`+k.Name+`", because a grant that a developer adds does not cover named keys; `+
+		"ask an administrator to run '"+fix+"'")
+}
+
 func permissionDenied(s *rbac.Subject, action rbac.Action, scope, contextName string) error {
 	caller, fix := s.Kind.String()+" "+s.ID, ""
 	switch usesKey := rbac.ClassOf(action) != keys.ClassUnknown; {

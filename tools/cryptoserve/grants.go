@@ -23,6 +23,9 @@ func grantRows(p *wire.Application) (rows table) {
 		if b := g.Budget; b != nil {
 			text += " (" + budgetText(b) + ")"
 		}
+		if note := g.NamedKeysNote(); note != "" {
+			text += " (" + note + ")"
+		}
 		rows = append(rows, []any{"grant", text})
 	}
 	return rows
@@ -42,8 +45,11 @@ func budgetText(b *wire.GrantBudget) string {
 	}
 }
 
-// changeGrants applies edit to an application's grants. A concurrent update causes a conflict error.
-func (a *app) changeGrants(cmd *cobra.Command, named string, edit func([]grantspec.Spec) ([]grantspec.Spec, error)) error {
+// changeGrants applies edit to an application's grants. granted lists those that the user has named. A concurrent update
+// causes a conflict error.
+func (a *app) changeGrants(
+	cmd *cobra.Command, named string, edit func([]grantspec.Spec) ([]grantspec.Spec, error), granted ...grantspec.Spec,
+) error {
 	change := func(c *client.Client, ctx context.Context, id string) (wire.Application, error) {
 		p, err := c.Application(ctx, id)
 		if err != nil {
@@ -55,6 +61,14 @@ func (a *app) changeGrants(cmd *cobra.Command, named string, edit func([]grantsp
 		}
 		if err != nil {
 			return p, err
+		}
+
+		if grantspec.Repeats(&p, granted) {
+			me, err := c.WhoAmI(ctx)
+			if err != nil {
+				return p, err
+			}
+			grantspec.Confirm(grants, &p, granted, &me.User)
 		}
 		return c.ChangeApplication(ctx, id, grantspec.Change(p.Team, p.Description, grantspec.Of(&p), grants))
 	}
@@ -83,6 +97,9 @@ Instead of CONTEXT, administrators can specify:
 --manage-signing CONTEXT adds a separate grant, named signing:CONTEXT. It allows creating
 signing keys and storing certificates, and labeling and deleting those, but not signing.
 
+A grant that a developer adds does not cover the context's named keys, until an
+administrator repeats it.
+
 Only administrators can use --manage-signing, --compromised or the budget flags.`,
 		Example: `  cryptoserve app grant app_shop_0123456789abcdef user-pii --encrypt
   cryptoserve app grant app_shop_0123456789abcdef cards --budget-records 1000 --budget-seconds 3600
@@ -101,7 +118,7 @@ Only administrators can use --manage-signing, --compromised or the budget flags.
 			if err != nil {
 				return err
 			}
-			return a.changeGrants(cmd, args[0], putGrants(added, add))
+			return a.changeGrants(cmd, args[0], putGrants(added, add), added...)
 		},
 	}
 	flags := cmd.Flags()

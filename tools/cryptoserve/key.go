@@ -162,8 +162,8 @@ func (a *app) keyCreateCommand() *cobra.Command {
 encryption. The private or secret key never leaves the appliance. With --protection hsm,
 it is used only inside the HSM. An HSM that cannot wrap keys stores it as a resident key,
 which backups do not contain.`,
-		Example: `  cryptoserve key create invoices --context general --algorithm ML-DSA-65
-  cryptoserve key create web-tokens --context general --algorithm ECDSA-P256 --protection hsm`,
+		Example: `  cryptoserve key create invoices --context signing --algorithm ML-DSA-65
+  cryptoserve key create web-tokens --context signing --algorithm ECDSA-P256 --protection hsm`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(cmd); err != nil {
 				return err

@@ -45,9 +45,9 @@ The key is wrapped locally before it is sent. Only the node can unwrap it. With
 Importing an elliptic-curve key into the HSM also requires the public key, which is
 computed from FILE or read from --public. If an RSA key is restricted to one hash
 function, the restriction still applies after the import.`,
-		Example: `  openssl genpkey -algorithm ED25519 | cryptoserve key import signer - --context general --algorithm Ed25519
-  cryptoserve key import old-mac secret.bin --context general --algorithm HMAC-SHA256 --protection hsm
-  cryptoserve key import webhook secret.hex --encoding hex --context general --algorithm HMAC-SHA256`,
+		Example: `  openssl genpkey -algorithm ED25519 | cryptoserve key import signer - --context signing --algorithm Ed25519
+  cryptoserve key import old-mac secret.bin --context signing --algorithm HMAC-SHA256 --protection hsm
+  cryptoserve key import webhook secret.hex --encoding hex --context signing --algorithm HMAC-SHA256`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(cmd); err != nil {
 				return err

@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 )
 
 // SubjectKind is the type of a subject. The zero value has no permissions.
@@ -125,6 +126,12 @@ func ApplicationMay(s *Subject, app *entity.Application, a Action, context strin
 	default:
 		return false
 	}
+}
+
+// ApplicationMayKey is like ApplicationMay for a named key. Only the permissions that extend to named keys count; see
+// entity.KeyCoverage.
+func ApplicationMayKey(s *Subject, app *entity.Application, a Action, k *keys.NamedKey) bool {
+	return ApplicationMay(s, app.ForNamedKey(k.CreatedBy), a, k.Context)
 }
 
 // ApplicationMaySecret reports whether an application may perform an action on a secret of its tenant. An access token

@@ -43,6 +43,14 @@ func (k TransitKey) Name() string {
 	return k.Context.Name
 }
 
+// Grantee returns an application with only the permissions that apply to the key.
+func (k TransitKey) Grantee(app *entity.Application) *entity.Application {
+	if k.NamedKey == nil {
+		return app
+	}
+	return app.ForNamedKey(k.NamedKey.CreatedBy)
+}
+
 // KeyName returns the name of the named key, or "" for a context's own key.
 func (k TransitKey) KeyName() string {
 	if k.NamedKey != nil {

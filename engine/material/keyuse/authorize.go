@@ -203,12 +203,16 @@ func (s *Service) compileKeyPlan(subject *rbac.Subject, action rbac.Action, name
 		return nil, err
 	}
 	key := tenant.NamedKey(name)
+	if err := usecase.CheckKeyCoverage(subject, app, action, key); err != nil {
+		return nil, err
+	}
+
 	// A key in a context for which the application has no grant must look like a missing key.
 	hidden := key == nil || !rbac.ApplicationMay(subject, app, rbac.ReadKey, key.Context)
 	if hidden && rbac.WithinPrefixGrant(subject, app, action, name) {
 		return nil, notFoundInGrant("key", name)
 	}
-	if hidden || !rbac.ApplicationMay(subject, app, action, key.Context) {
+	if hidden || !rbac.ApplicationMayKey(subject, app, action, key) {
 		return nil, deniedWithKey(subject, action, name)
 	}
 	context := tenant.Context(key.Context)

@@ -106,6 +106,7 @@ func application(a *entity.Application) *object {
 	for _, g := range a.Grants {
 		set(o, "grants."+g.Context, permissions(g))
 		set(o, "budgets."+g.Context, budget(g.Budget))
+		set(o, "named_keys."+g.Context, string(g.NamedKeys))
 	}
 	for _, g := range a.PrefixGrants {
 		set(o, "grants."+g.Pattern(), prefixPermissions(g))

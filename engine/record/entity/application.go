@@ -15,6 +15,8 @@ type Grant struct {
 	Budget *Budget `cbor:"4,keyasint,omitempty"`
 	// Compromised lets the application decrypt and verify with key versions that are marked as compromised.
 	Compromised bool `cbor:"5,keyasint,omitempty"`
+	// NamedKeys limits the permissions on the context's named keys.
+	NamedKeys KeyCoverage `cbor:"6,keyasint,omitempty" since:"9"`
 }
 
 // Application is a machine client. It authenticates with a client certificate or with access tokens signed by its own

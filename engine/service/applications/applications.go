@@ -175,6 +175,12 @@ func (s *Service) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 			return nil, err
 		}
 		app = s.newApplication(c.Subject.Tenant, user, &spec)
+		grants, err := s.coverGrants(user, app.CreatedBy, spec.Grants, nil)
+		if err != nil {
+			return nil, err
+		}
+
+		app.Grants = grants
 		r.Resource = app.ID
 		if spec.Keyless {
 			app.KeyID = "appkey_" + usecase.RandomID() // the ID is required even though no key has it
@@ -301,6 +307,11 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 		if change.Before == nil {
 			change.Before = app.Grants
 		}
+		change.Before = withStoredCoverage(change.Before, app.Grants)
+		if change.Grants, err = s.coverGrants(user, app.CreatedBy, change.Grants, change.Before); err != nil {
+			return nil, err
+		}
+
 		next = *app
 		next.Team, next.Description, next.Grants = change.Team, change.Description, change.Grants
 		cmd := command.ChangeApplication{

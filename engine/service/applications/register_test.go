@@ -28,8 +28,9 @@ func TestRegister(t *testing.T) {
 		t.Fatal(err)
 	}
 	app := first.Application
+	granted := []entity.Grant{{Context: "default", Encrypt: true, Decrypt: true, NamedKeys: entity.CoversNone}}
 	if !first.New || app.Team != "default" || app.Environment != "development" || app.CreatedBy != a.Developer.ID || len(app.SealedKey) == 0 ||
-		!slices.Equal(app.Grants, testbed.FullGrants("default")) {
+		!slices.Equal(app.Grants, granted) {
 		t.Errorf("the new application is %+v", app)
 	}
 	var again applications.Registration
@@ -39,7 +40,7 @@ func TestRegister(t *testing.T) {
 	if err != nil || again.New || again.Application.ID != app.ID || !slices.Equal(again.Missing, []string{"open", "user-pii"}) {
 		t.Errorf("the second time: %+v, %v", again, err)
 	}
-	if !slices.Equal(again.Application.Grants, testbed.FullGrants("default")) {
+	if !slices.Equal(again.Application.Grants, granted) {
 		t.Errorf("registering again widened the grants to %v", again.Application.Grants)
 	}
 	if len(records) != 1 || records[0].Result != audit.Success || records[0].Resource != app.ID {

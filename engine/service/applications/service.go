@@ -4,6 +4,7 @@ package applications
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"cryptoserve/engine/access/limit"
@@ -41,6 +42,7 @@ type Service struct {
 
 	clientCA      ClientCA
 	registrations limit.RateLimiter[string]
+	unreviewed    atomic.Pointer[unreviewedSummary]
 }
 
 // New returns a Service.

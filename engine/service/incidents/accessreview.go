@@ -88,7 +88,11 @@ func (r *reviewer) review() bool {
 			return false
 		}
 		if c := r.tenant.Context(k.Context); c != nil {
-			r.addGrantees(r.candidates(c.Name), entity.Target{Context: c.Name}, permissionsOn(r.tenant, c, k))
+			candidates := slices.Clone(r.candidates(c.Name))
+			for i, app := range candidates {
+				candidates[i] = app.ForNamedKey(k.CreatedBy)
+			}
+			r.addGrantees(candidates, entity.Target{Context: c.Name}, permissionsOn(r.tenant, c, k))
 		}
 	case q.Secret != "":
 		store, path := entity.SplitSecretName(q.Secret, r.tenant.SecretStore)

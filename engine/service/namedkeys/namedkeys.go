@@ -331,7 +331,7 @@ func (s *Service) visibleKeys(c *usecase.Call, action rbac.Action) (func(*keys.N
 	if err != nil {
 		return nil, nil, err
 	}
-	return func(o *keys.NamedKey) bool { return rbac.ApplicationMay(subject, app, rbac.ReadKey, o.Context) }, tenant, nil
+	return func(o *keys.NamedKey) bool { return rbac.ApplicationMayKey(subject, app, rbac.ReadKey, o) }, tenant, nil
 }
 
 // Key returns a named key. It returns fault.NotFound both if the key does not exist and if the subject may not see it.
@@ -347,6 +347,11 @@ func (s *Service) Key(_ context.Context, c *usecase.Call, name string) (KeyInfo,
 			return KeyInfo{}, keyref.ErrKeyName
 		}
 		o := tenant.NamedKey(name)
+		if app := tenant.Application(c.Subject.ID); app != nil {
+			if err := usecase.CheckKeyCoverage(c.Subject, app, rbac.ReadKey, o); err != nil {
+				return KeyInfo{}, err
+			}
+		}
 		if o == nil || !visible(o) {
 			return KeyInfo{}, fault.New(fault.NotFound, "engine.key", "key not found")
 		}

@@ -71,7 +71,7 @@ func (s *Service) identify(c *usecase.Call, action rbac.Action) (w *viewer, err 
 
 // sees reports whether the caller may know of the objects in a context.
 func (w *viewer) sees(contextName string) bool {
-	return w.app == nil || rbac.ApplicationMay(w.subject, w.app, rbac.ListSigningObjects, contextName)
+	return w.app == nil || rbac.ApplicationMay(w.subject, w.app.ForNamedKey(""), rbac.ListSigningObjects, contextName)
 }
 
 // write describes a write by an application or a user.

@@ -103,7 +103,7 @@ func (s *Service) ReadDerivedKey(ctx context.Context, c *usecase.Call, name stri
 	var info KeyInfo
 	err := s.base.RetryIfChanged(ctx, c, &r, func() error {
 		target := s.transitTarget(c, rbac.ReadTransitKey, name)
-		_, tenant, err := s.base.AuthorizeApplication(c, rbac.ReadTransitKey, target)
+		app, tenant, err := s.base.AuthorizeApplication(c, rbac.ReadTransitKey, target)
 		if err != nil {
 			return err
 		}
@@ -114,6 +114,10 @@ func (s *Service) ReadDerivedKey(ctx context.Context, c *usecase.Call, name stri
 		if k.Context == nil || k.Context.TransitDeleted() {
 			return ErrNoKey
 		}
+		if err := usecase.CheckKeyCoverage(c.Subject, app, rbac.ReadTransitKey, k.NamedKey); err != nil {
+			return err
+		}
+
 		r.Context, r.KeyID, info = k.Context.Name, k.ActiveKey(), transitKeyInfo(tenant, k)
 		return s.derivePublicKeys(ctx, c, &info, derivation)
 	})
@@ -134,7 +138,8 @@ func (s *Service) ListKeys(_ context.Context, c *usecase.Call, part usecase.Rang
 	return func(yield func(string, keyref.TransitKey) bool) {
 		for name := range transitNames(tenant, app, part) {
 			k := keyref.FindTransitKey(tenant, name)
-			if !k.Context.TransitDeleted() && rbac.ApplicationMay(subject, app, rbac.ReadTransitKey, k.Context.Name) && !yield(name, k) {
+			visible := !k.Context.TransitDeleted() && rbac.ApplicationMay(subject, k.Grantee(app), rbac.ReadTransitKey, k.Context.Name)
+			if visible && !yield(name, k) {
 				return
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/secrets"
 	"cryptoserve/engine/usecase"
@@ -39,8 +40,10 @@ func (s *Service) ownPermissions(ctx context.Context, c *usecase.Call, asked []P
 	held := make([]bool, len(asked))
 	for i, p := range asked {
 		target := entity.Target{Store: p.Secret.Store, Path: p.Secret.Path}
+		grantee := app
 		if p.Key != "" {
 			target = s.transitTarget(c, p.Action, p.Key)
+			grantee = keyref.FindTransitKey(tenant, p.Key).Grantee(app)
 		}
 		switch {
 		case p.Action == rbac.RevokeToken, p.Action == rbac.ListSecretStores && target.Store == "":
@@ -48,7 +51,7 @@ func (s *Service) ownPermissions(ctx context.Context, c *usecase.Call, asked []P
 		case (p.Action == rbac.DestroySecret || p.Action == rbac.DeleteTransitKey) && secrets.NeedsApproval(tenant):
 		// An application cannot request approval.
 		default:
-			held[i] = rbac.ApplicationMayTarget(c.Subject, app, p.Action, target)
+			held[i] = rbac.ApplicationMayTarget(c.Subject, grantee, p.Action, target)
 		}
 	}
 	return held, nil

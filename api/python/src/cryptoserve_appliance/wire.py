@@ -1195,6 +1195,7 @@ class Grant(TypedDict):
     decrypt: NotRequired[bool]
     compromised: NotRequired[bool]
     budget: NotRequired[GrantBudget]
+    named_keys: NotRequired[str]
 
 
 class ApplicationIncident(TypedDict):

@@ -290,7 +290,8 @@ var maxLengths = map[reflect.Type]map[string]int{
 		"team":               64,
 	},
 	reflect.TypeFor[wire.Grant](): {
-		"context": 128,
+		"context":    128,
+		"named_keys": 16,
 	},
 	reflect.TypeFor[wire.HashRequest](): {
 		"algorithm": 64,
