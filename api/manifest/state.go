@@ -32,7 +32,7 @@ type state struct {
 
 // readState reads a tenant's state. Bindings cost one request per application, so they are read only on demand.
 func readState(ctx context.Context, c *client.Client, withBindings bool) (*state, error) {
-	s := &state{applications: map[string][]wire.Application{}, bindings: map[string][]wire.Binding{}}
+	s := &state{bindings: map[string][]wire.Binding{}}
 	var err error
 	if s.contexts, err = readAll(ctx, c.AllContexts, func(v wire.Context) string { return v.Name }); err != nil {
 		return nil, fmt.Errorf("list contexts: %w", err)
@@ -49,14 +49,9 @@ func readState(ctx context.Context, c *client.Client, withBindings bool) (*state
 	if s.secretStores, err = readAll(ctx, c.AllSecretStores, func(v wire.SecretStore) string { return v.Name }); err != nil {
 		return nil, fmt.Errorf("list secret stores: %w", err)
 	}
-	byID, err := readAll(ctx, c.AllApplications, func(v wire.Application) string { return v.ID })
+	ids, err := s.readApplications(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("list applications: %w", err)
-	}
-	ids := slices.Sorted(maps.Keys(byID))
-	for _, id := range ids {
-		app := byID[id]
-		s.applications[app.Name] = append(s.applications[app.Name], app)
+		return nil, err
 	}
 	if s.settings, err = read(ctx, c.Settings); err != nil {
 		return nil, fmt.Errorf("read the settings: %w", err)
@@ -66,8 +61,29 @@ func readState(ctx context.Context, c *client.Client, withBindings bool) (*state
 		if err := s.readBindings(ctx, c, ids); err != nil {
 			return nil, fmt.Errorf("list bindings: %w", err)
 		}
+
+		// A binding that was revoked since the first read must not be missing from its application's mark.
+		if _, err := s.readApplications(ctx, c); err != nil {
+			return nil, err
+		}
 	}
 	return s, nil
+}
+
+// readApplications sets s.applications, and returns their IDs in order.
+func (s *state) readApplications(ctx context.Context, c *client.Client) ([]string, error) {
+	byID, err := readAll(ctx, c.AllApplications, func(v wire.Application) string { return v.ID })
+	if err != nil {
+		return nil, fmt.Errorf("list applications: %w", err)
+	}
+
+	ids := slices.Sorted(maps.Keys(byID))
+	s.applications = map[string][]wire.Application{}
+	for _, id := range ids {
+		app := byID[id]
+		s.applications[app.Name] = append(s.applications[app.Name], app)
+	}
+	return ids, nil
 }
 
 // concurrentReads is the number of requests for bindings that are in flight at a time.

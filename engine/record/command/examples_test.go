@@ -464,6 +464,10 @@ var fullPatterns = entity.PatternGrants{
 var extendedExamples = map[string]Command{
 	"ImportSecret-update":       fullSecretUpdate(),
 	"AddTransitVersions-update": fullTransitUpdate(),
+	"Guarded-manifest": Guarded{
+		Tenant: tenantID, User: userID, Revision: 7, Session: [32]byte(fill(32, 22)), At: 1760000000013,
+		Command: mustEncodeInner(fullApplication), NoPasskey: true, Origin: FromForcedManifest,
+	},
 	"RotateKey-certified": RotateKey{
 		Version: fullTransitVersion, Import: "import_0123456789abcdef", ExpectCertified: true,
 	},

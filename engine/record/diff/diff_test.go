@@ -30,7 +30,7 @@ var fields = []struct {
 	{entity.Invitation{}, "Hash", "ID Tenant Email CreatedBy CreatedAt"},
 	{entity.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
 		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy OnlyRestored " +
-		"Overlap.Since Overlap.PublicKey Overlap.Certificate"},
+		"Overlap.Since Overlap.PublicKey Overlap.Certificate DisabledByManifest Withdrawn"},
 	{entity.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
 	{entity.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},
 	{entity.RevokedToken{}, "Token", "Tenant Application"},
@@ -44,8 +44,9 @@ var fields = []struct {
 	{entity.Policy{}, "", "Tenant Name CreatedAt UpdatedAt"},
 	{entity.Approval{}, "Command", "ID Tenant Act Revision CreatedAt DecidedAt Decisions.At Decisions.Reason"},
 	{entity.AuditHold{}, "Reason", "ID Tenant Name At"},
-	{entity.Context{}, "", "Transit.CreatedBy Transit.Origin.MinEncryption Tenant Name Versions CreatedAt Revision EarlierKeysExpire"},
-	{keys.NamedKey{}, "", "Tenant Name Versions CreatedAt"},
+	{entity.Context{}, "", "Transit.CreatedBy Transit.Origin.MinEncryption Tenant Name Versions CreatedAt Revision EarlierKeysExpire " +
+		"DisabledByManifest"},
+	{keys.NamedKey{}, "", "Tenant Name Versions CreatedAt DisabledByManifest"},
 	{keys.Version{}, "Salt Sealed Wrapped", "Destruction.Due ID Tenant Context KeyName Number Bits CreatedAt DeactivatedAt Leased Hash " +
 		"Generation Origin WithHMACKey Resealed Unsalted"},
 	{keys.Certificate{}, "", "ID Tenant CreatedAt KeySum SubjectSum"},
@@ -67,9 +68,6 @@ var fields = []struct {
 		"ResealRequests.At"},
 	{entity.Custodians{}, "PrivateKey Commitments Keys.Transfer Keys.Proof", "MadeAt PublicKey ChangedAt First"},
 }
-
-// manifestFields are ignored in every record type. They follow from the changes that are recorded.
-const manifestFields = "DisabledByManifest Withdrawn"
 
 // recoveryFields are ignored in every record type. The state machine maintains them for restores.
 const recoveryFields = "Stamps Rekeyed Contained Passkeys.Born ClientKeys.Born Reserved Erasures Shadowed SealedPath ReturnedAt RestoredAside"
@@ -139,7 +137,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 				if !slices.Equal(changes, Of([]command.Write{{Old: base, New: third}, {New: third}, {Old: third}})) {
 					t.Errorf("%T.%s is secret, but the log depends on it: %v", c.record, path, changes)
 				}
-			case recorded == covers(c.ignored+" "+manifestFields+" "+recoveryFields, path):
+			case recorded == covers(c.ignored+" "+recoveryFields, path):
 				t.Errorf("%T.%s: recorded: %v; listed as ignored: %v; either record it (see describe.go) or list it in fields",
 					c.record, path, recorded, recorded)
 			}

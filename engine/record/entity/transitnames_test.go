@@ -18,5 +18,5 @@ func TestInheritSettingsLosesNoSetting(t *testing.T) {
 	copytest.RequireCopied(t, "engine/record/entity/transitnames.go", old, next,
 		"Tenant", "Name", "Algorithm", "Format", "Derivation", "ActiveKey", "Versions", "CreatedAt", "MinimumVersion",
 		"RotationDays", "Revision", "Transit", "MinimumFloor", "EarlierKeysExpire", "FormerName", "Reserved", "Stamps",
-		"LookupKey", "ScheduleSet")
+		"LookupKey", "ScheduleSet", "DisabledByManifest")
 }
