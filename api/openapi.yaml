@@ -6159,13 +6159,19 @@ paths:
       summary: Deletes a user and their sessions
       description: >-
         You cannot delete yourself or a tenant's last owner. The caller must be allowed to assign every role that the
-        user has.
+        user has. If the user logs in through an identity provider and has not departed, the request fails with a
+        conflict unless it is forced, because the next login would create the user again.
       tags: [users]
       x-roles: [admin, owner]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
         - { name: user, in: path, required: true, schema: { type: string, minLength: 1 } }
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/DeleteUserRequest" }
       responses:
         "200":
           description: The user is deleted.
@@ -11900,6 +11906,11 @@ components:
         invitation_id: { type: string, pattern: "^invitation_[0-9a-f]{16}$" }
         invitation_code: { type: string, pattern: "^cs_invite_[A-Za-z0-9_-]{43}$" }
         invitation_expires_at: { type: string, format: date-time }
+    DeleteUserRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        force: { type: boolean, description: Proceed even if the user's identity provider could admit the user again. }
     DeleteTenantRequest:
       type: object
       additionalProperties: false

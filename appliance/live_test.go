@@ -276,6 +276,20 @@ func liveSSO(l liveNode) {
 	l.expect(l.address, providers, "", http.StatusOK, `"providers":[]`)
 	l.apply(func(c *config.Config) { c.SignIn = settings })
 	finish(signin.CauseReplay)
+
+	// A file may keep default roles that the cluster settings reject. This path marks personal Microsoft accounts.
+	public := settings.Providers[0]
+	public.Preset, public.Issuer = "oidc", provider.URL+"/9188040d-6c67-4c5b-b112-36a304b66dad/v2.0"
+	public.DefaultRoles = []string{"viewer"}
+	l.apply(func(c *config.Config) { c.SignIn.Providers = []config.ProviderConfig{public} })
+
+	namesProvider := func(f finding.Finding) bool {
+		return f.Code == "provider-admits-anyone" && strings.Contains(f.Detail, "hub")
+	}
+	if state := l.state(); !slices.ContainsFunc(l.localFindings(&state), namesProvider) {
+		l.t.Error("no finding names the public provider")
+	}
+	l.apply(func(c *config.Config) { c.SignIn = settings })
 }
 
 func liveDirectory(l liveNode) {

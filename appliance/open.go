@@ -329,6 +329,7 @@ func (n *node) openEngine() error {
 		return err
 	}
 	n.engine.Users.SetDirectories(directories)
+	n.engine.Users.SetProviders(n.config().LoginProviders())
 	n.authn = &aliasingAuthn{Service: n.engine.Authn}
 	n.issuer, err = auth.NewIssuer(n.authn, host.Now)
 	if err != nil {

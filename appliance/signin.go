@@ -41,8 +41,9 @@ func (n *node) openSignIn(ctx context.Context) error {
 }
 
 func (n *node) prepareSignIn(next *config.Config) (commit, abort func(), err error) {
+	describeProviders := func() { n.engine.Users.SetProviders(next.LoginProviders()) }
 	if config.Unchanged(n.config(), next, next.SignIn, n.config().SignIn) {
-		return nil, nil, nil
+		return describeProviders, nil, nil // the same providers may now come from another source
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), signInKeyTimeout)
 	defer cancel()
@@ -57,6 +58,7 @@ func (n *node) prepareSignIn(next *config.Config) (commit, abort func(), err err
 	return func() {
 		n.engine.Users.SetRelyingParty(next.SignIn.RelyingPartyID())
 		n.engine.Users.SetDirectories(directories)
+		describeProviders()
 		commitProviders()
 		select {
 		case n.signIn.changed <- struct{}{}:

@@ -253,6 +253,8 @@ func (n *node) localFindings(state *wire.State) []finding.Finding {
 	list = append(list, n.directoryFindings()...)
 	list = append(list, n.portFindings()...)
 	list = append(list, n.issuerFindings()...)
+	list = append(list, finding.CheckOpenProviders(n.engine.Users.OpenProviders())...)
+	list = append(list, finding.CheckOpenBindings(n.engine.Applications.HasOpenBindings())...)
 	list = append(list, finding.CheckExpiry(n.engine.Compliance.ExpiryCounts(), n.identity.NodeID)...)
 	list = append(list, n.dependencyFindings(time.Now())...)
 	if installed := n.upgrades.installedVersion.Load(); installed != nil {

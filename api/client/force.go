@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/http"
 
 	"cryptoserve/api/wire"
 )
@@ -35,4 +36,12 @@ func (c *Client) SetKeyMinimum(ctx context.Context, name string, version uint32)
 // its keys are in use; DestroyLegacyImportWith can force it.
 func (c *Client) DestroyLegacyImport(ctx context.Context, master uint32, reason string) (Changed[struct{}], error) {
 	return c.DestroyLegacyImportWith(ctx, master, wire.DestroyLegacyRequest{Reason: reason})
+}
+
+// DeleteUser deletes a user and their sessions. It fails for an identity provider's user who has not departed;
+// DeleteUserWith can force it.
+func (c *Client) DeleteUser(ctx context.Context, id string) error {
+	// It sends no body, which the nodes of the previous release reject.
+	_, err := call[struct{}](ctx, c, operation{method: http.MethodDelete, endpoint: apiPath("users", id), authenticated: true})
+	return err
 }

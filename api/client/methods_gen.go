@@ -1924,16 +1924,18 @@ func (c *Client) User(ctx context.Context, id string) (wire.User, error) {
 	})
 }
 
-// DeleteUser deletes a user and their sessions.
+// DeleteUserWith deletes a user and their sessions.
 //
 // You cannot delete yourself or a tenant's last owner. The caller must be allowed to assign every role that the
-// user has.
+// user has. If the user logs in through an identity provider and has not departed, the request fails with a
+// conflict unless it is forced, because the next login would create the user again.
 //
 // It calls DELETE /api/v1/users/{user}. It is not retried if the outcome of an attempt is unknown.
-func (c *Client) DeleteUser(ctx context.Context, id string) error {
+func (c *Client) DeleteUserWith(ctx context.Context, id string, req wire.DeleteUserRequest) error {
 	_, err := call[struct{}](ctx, c, operation{
 		method:        http.MethodDelete,
 		endpoint:      apiPath("users", id),
+		body:          req,
 		authenticated: true,
 	})
 	return err

@@ -50,6 +50,7 @@ methods:
   keyDecrypt: {name: DecryptWithKey}
   random: {arguments: [bytes], result: random}
   rotateContext: {name: RotateWith}
+  deleteUser: {name: DeleteUserWith}
   rotateKey: {name: RotateKeyWith}
   algorithms: {result: algorithms}
   listAuditHolds: {pagedOnly: true}

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -341,7 +342,11 @@ func (p *planner) checkBinding(path string, b Binding) {
 	for _, c := range b.Claims {
 		spec.Claims = append(spec.Claims, entity.ClaimSpec(c))
 	}
-	_, err := spec.Conditions()
+	claims, err := spec.Conditions()
+	if err == nil {
+		issuer := cmp.Or(p.issuers[b.Issuer].Issuer, p.state.issuers[b.Issuer].Issuer)
+		err = entity.CheckBindingOwner(issuer, b.Subject, claims)
+	}
 	p.check(path, err)
 }
 

@@ -30,6 +30,23 @@ func TestIssuersOfOneAudience(t *testing.T) {
 		"update issuer production", "create issuer staging")
 }
 
+func TestOpenBindingIsRejectedBeforeAnyChange(t *testing.T) {
+	const issuer = "issuers: [{name: ci, issuer: 'https://gitlab.com', audience: keys, jwks: {keys: [{kty: OKP, " +
+		"crv: Ed25519, x: 11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo}]}}]\n"
+	const app = "applications: [{name: deploy, bindings: [{issuer: ci, subject: 'project_path:%s'}]}]\n"
+	n := newTenant(t)
+	expectRejection := func(text string) {
+		t.Helper()
+		if _, err := n.tryPlan(n.owner, text); err == nil || !strings.Contains(err.Error(), "any account") {
+			t.Errorf("got %v, want an error about the subject", err)
+		}
+	}
+
+	expectRejection(fmt.Sprintf(app, "*") + issuer)
+	n.apply(fmt.Sprintf(app, "acme/*") + issuer)
+	expectRejection(fmt.Sprintf(app, "*"))
+}
+
 func TestReplacedBindingKeepsItsRole(t *testing.T) {
 	n := newTenant(t)
 	const apps = "applications: [{name: deploy, bindings: [{issuer: ci, subject: main%s}]}, " +

@@ -31,7 +31,7 @@ func accountRoutes(l Limits) []route {
 		listRoute(l, usersPath, rbac.ListUsers, (*Server).listUsers),
 		writeRoute(l, http.MethodPost, usersPath, rbac.CreateUser, withBody((*Server).createUser)),
 		getRoute(l, user, rbac.ReadUser, (*Server).getUser),
-		deleteRoute(l, user, rbac.DeleteUser, (*Server).deleteUser),
+		writeRoute(l, http.MethodDelete, user, rbac.DeleteUser, withOptionalBody((*Server).deleteUser)),
 		writeRoute(l, http.MethodPut, user+"/roles", rbac.ChangeRoles, withBody((*Server).setUserRoles)),
 		writeRoute(l, http.MethodPost, user+"/disable", rbac.DisableUser, setUserDisabled(true)),
 		writeRoute(l, http.MethodPost, user+"/enable", rbac.EnableUser, setUserDisabled(false)),
@@ -180,7 +180,8 @@ func (s *Server) createUser(x *exchange, in *wire.CreateUserRequest) error {
 	return x.respond(wireUser(u))
 }
 
-func (s *Server) deleteUser(x *exchange) error {
+func (s *Server) deleteUser(x *exchange, in *wire.DeleteUserRequest) error {
+	x.call.Force = in.Force
 	return x.respondEmpty(s.config.Engine.Users.DeleteUser(x.r.Context(), &x.call, x.params.ByName("user")))
 }
 

@@ -1,7 +1,9 @@
 package server
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/service/confirmation"
@@ -22,6 +24,9 @@ func (s *Server) getOverview(x *exchange) error {
 	if detail := s.config.Engine.Tenants.DescribeUnmetRules(x.call.Subject.ID); detail != "" {
 		nameUnmetRules(&resp, detail)
 	}
+	nameAffected(&resp, "provider-admits-anyone", "users", s.config.Engine.Users.UsersOfOpenProviders(x.call.Subject.ID))
+	nameAffected(&resp, "binding-admits-anyone", "bindings", s.config.Engine.Applications.OpenBindings(x.call.Subject.ID))
+
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve " + w.ID + "' or " +
 			"'reject' with the same ID."
@@ -63,5 +68,35 @@ func nameUnmetRules(o *wire.Overview, detail string) {
 	o.Reasons = withOwn(o.Reasons)
 	if o.Health != nil {
 		o.Health.Findings = withOwn(o.Health.Findings)
+	}
+}
+
+// maxAffected limits the names that nameAffected adds to a finding.
+const maxAffected = 50
+
+// nameAffected adds names from the caller's tenant to a finding, which is public and cached without them.
+func nameAffected(o *wire.Overview, code, kind string, names []string) {
+	if len(names) == 0 {
+		return
+	}
+
+	text := strings.Join(names[:min(len(names), maxAffected)], ", ")
+	if len(names) > maxAffected {
+		text += fmt.Sprintf(" and %d more", len(names)-maxAffected)
+	}
+
+	withNames := func(list []wire.Reason) []wire.Reason {
+		list = slices.Clone(list)
+		for i := range list {
+			if list[i].Code == code {
+				list[i].Detail += " Affected " + kind + " in your tenant: " + text + "."
+			}
+		}
+		return list
+	}
+
+	o.Reasons = withNames(o.Reasons)
+	if o.Health != nil {
+		o.Health.Findings = withNames(o.Health.Findings)
 	}
 }

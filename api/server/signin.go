@@ -219,12 +219,14 @@ func (s *Server) finishSignIn(x *exchange) error {
 		cookie = list[0].Value
 	}
 	found, to, err := settings.SignIn.Finish(x.r.Context(), x.params.ByName("provider"), query, cookie)
-	if err != nil {
+	unmanaged := err != nil && fault.CauseOf(err) == signin.CauseUnmanaged
+	if err != nil && !unmanaged {
 		return err
 	}
 	identity := &users.Identity{
 		Provider: found.Provider, Tenant: found.Tenant, Issuer: found.Issuer, Subject: found.Subject,
 		Email: found.Email, Name: found.Name, Roles: parseRoles(found.Roles), Rules: settings.Rules[found.Provider],
+		Groups: found.Groups, Unmanaged: unmanaged,
 	}
 	if hash, ok := auth.HashInvite(found.Invitation); ok {
 		identity.Invitation = &hash

@@ -1956,6 +1956,12 @@ type InvitedTenant struct {
 	InvitationExpiresAt string `json:"invitation_expires_at"`
 }
 
+// DeleteUserRequest is the request body of DELETE /api/v1/users/{user}.
+type DeleteUserRequest struct {
+	// Proceed even if the user's identity provider could admit the user again.
+	Force bool `json:"force,omitempty"`
+}
+
 // DeleteTenantRequest is the request body of DELETE /api/v1/tenants/{tenant}.
 type DeleteTenantRequest struct {
 	Reason string `json:"reason,omitempty"`

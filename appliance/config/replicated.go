@@ -74,6 +74,7 @@ func (c *Config) Referenced() clustersettings.Values {
 	for _, key := range clustersettings.Referenced {
 		values[key] = plain(c.field(key))
 	}
+	values.SetProviderRules(c.SignIn.Definitions())
 	return values
 }
 

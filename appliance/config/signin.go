@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"cryptoserve/api/server/passkey"
 	"cryptoserve/api/server/signin"
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/users"
@@ -52,7 +54,7 @@ type ProviderConfig struct {
 	// Scopes lists OAuth scopes to request in addition to those needed to identify the user.
 	Scopes []string `yaml:"scopes"`
 	// AllowedDomains restricts login to users with a verified email address in one of these domains. Subdomains do not
-	// match.
+	// match. At Google, a new user's `hd` claim must also name one of them.
 	AllowedDomains []string `yaml:"allowed_domains"`
 	// GroupsClaim is the claim that lists a user's groups, or a dotted path such as `realm_access.roles`.
 	GroupsClaim string `yaml:"groups_claim"`
@@ -60,7 +62,7 @@ type ProviderConfig struct {
 	// replaces the user's roles with the mapped ones.
 	RoleMapping map[string][]string `yaml:"role_mapping"`
 	// DefaultRoles lists the roles of users who get none from `role_mapping`. If it is empty, those users need an
-	// invitation.
+	// invitation. A public provider must be restricted to your organization (see docs/operate/sso.md).
 	DefaultRoles []string `yaml:"default_roles"`
 	// ApplianceRoles allows the provider to assign the operator, auditor and backup roles.
 	ApplianceRoles bool `yaml:"appliance_roles"`
@@ -213,12 +215,22 @@ func (c *SignInConfig) build(
 // Rules returns a map from provider name to the rules that state which role assignments the provider controls.
 func (c *SignInConfig) Rules() map[string]users.ProviderRules {
 	rules := make(map[string]users.ProviderRules, len(c.Providers))
-	for _, p := range c.Providers {
+	for _, p := range c.Definitions() {
 		rules[p.Name] = users.ProviderRules{
-			ManagesRoles: len(p.RoleMapping) > 0, ApplianceRoles: p.ApplianceRoles, Tenant: p.Tenant,
+			ManagesRoles: len(p.Mapping) > 0, ApplianceRoles: p.ApplianceRoles, Tenant: p.Tenant, Definition: &p,
 		}
 	}
 	return rules
+}
+
+// Definitions returns the providers' rules in the form that the engine compares.
+func (c *SignInConfig) Definitions() []clustersettings.Provider {
+	return clustersettings.Values{clustersettings.KeyProviders: plain(reflect.ValueOf(c.Providers))}.Providers()
+}
+
+// LoginProviders describes the providers in effect.
+func (c *Config) LoginProviders() users.Providers {
+	return users.Providers{List: c.SignIn.Definitions(), Overridden: c.Hides(clustersettings.KeyProviders)}
 }
 
 // RelyingPartyID returns the WebAuthn relying party ID for passkeys, or "" if BaseURL is unset or has an IP address as

@@ -64,13 +64,13 @@ func TestSignInConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := cfg.SignIn.Rules()["corp"]; got != (users.ProviderRules{ManagesRoles: true, Tenant: cfg.SignIn.Providers[0].Tenant}) {
+	if got := cfg.SignIn.Rules()["corp"]; !got.ManagesRoles || got.ApplianceRoles || got.Tenant != cfg.SignIn.Providers[0].Tenant {
 		t.Errorf("the rules are %+v", got)
 	}
 	if cfg, err = load(t, provider(t, "role_mapping: {staff: [viewer, developer], chiefs: [owner]}", "default_roles: [viewer]")); err != nil {
 		t.Fatal(err)
 	}
-	if got := cfg.SignIn.Rules()["corp"]; got != (users.ProviderRules{Tenant: cfg.SignIn.Providers[0].Tenant}) {
+	if got := cfg.SignIn.Rules()["corp"]; got != (users.ProviderRules{Tenant: cfg.SignIn.Providers[0].Tenant, Definition: got.Definition}) {
 		t.Errorf("without a mapping the rules are %+v", got)
 	}
 }

@@ -38,6 +38,8 @@ var noticeGuides = map[string]string{
 	"dual-control-off":          "operate/access.md#dual-control",
 	"custodians-changed":        "operate/ceremony.md#issue-new-shares",
 	"keys-rotated":              "operate/key-rotation.md#the-master-key",
+	"binding-admits-anyone":     "develop/workload-identity.md#ci-systems",
+	"provider-admits-anyone":    "operate/sso.md#public-providers",
 	"issuer-keys-revoked":       "develop/workload-identity.md#keys",
 	"address-unreachable":       "operate/addresses.md#unreachable-addresses",
 	"clock-unsynchronized":      "operate/operations.md#clock-errors",

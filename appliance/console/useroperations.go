@@ -74,7 +74,17 @@ var userOperations = []*operation{
 	{
 		name: "delete-user", permission: rbac.DeleteUser, label: "Delete", title: "Delete user {}", planName: "user.delete", targetName: userName, command: "cryptoserve user delete {} --yes",
 		returnURL: func(string) string { return pageURL("users") }, notice: "The user was deleted.",
-		run: func(v *request, id string, _ formValues) (outcome, error) {
+		fields: func(v *request, id string) ([]field, error) {
+			u, err := v.api.User(v.ctx, id)
+			if err != nil || u.Issuer == "" || u.Departed {
+				return nil, err
+			}
+			return []field{forceField("the identity provider could admit the user again")}, nil
+		},
+		run: func(v *request, id string, f formValues) (outcome, error) {
+			if f.forced() {
+				return outcome{}, v.api.DeleteUserWith(v.ctx, id, wire.DeleteUserRequest{Force: true})
+			}
 			return outcome{}, v.api.DeleteUser(v.ctx, id)
 		},
 	},

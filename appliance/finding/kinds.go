@@ -153,6 +153,8 @@ var Kinds = []Kind{
 	cluster("one-owner", Notice, "A tenant has fewer than two owners"),
 	cluster("one-operator", Notice, "The cluster has fewer than two operators"),
 	// Other notices.
+	cluster("binding-admits-anyone", Notice, "A workload binding accepts any account at a public issuer"),
+	cluster("provider-admits-anyone", Notice, "A public login provider has default roles for any account"),
 	cluster(membership.CodeCustodiansChanged, Notice, "The custodians were changed in the last seven days"),
 	cluster(membership.CodeKeysRotated, Notice, "A master key was rotated together with its keys in the last seven days"),
 	cluster("expiry-due", Notice, "Credentials or certificates expire soon and have not been replaced"),

@@ -88,7 +88,20 @@ func setClusterSettings(txn *memdb.Txn, c command.SetClusterSettings) command.Ou
 
 	dropAll(txn, tableSettingsRequests, indexID)
 	putClusterSettings(txn, s)
+	logOut(txn, c.Logouts)
 	return accepted
+}
+
+// logOut revokes the sessions and pending items of the selected users.
+func logOut(txn *memdb.Txn, logouts []command.Logout) {
+	for _, logout := range logouts {
+		for _, u := range all[entity.User](txn, tableUsers, indexName+"_prefix", logout.Tenant) {
+			if logout.Selects(u) {
+				revokeSessions(txn, u.ID, [32]byte{})
+				revokeAllPending(txn, u)
+			}
+		}
+	}
 }
 
 func requestClusterSettings(txn *memdb.Txn, c command.RequestClusterSettings) command.Outcome {
@@ -141,6 +154,9 @@ func decideClusterSettings(txn *memdb.Txn, c command.DecideClusterSettings) comm
 	}
 
 	drop(txn, tableSettingsRequests, r)
+	if c.Approve {
+		logOut(txn, c.Logouts)
+	}
 	return accepted
 }
 

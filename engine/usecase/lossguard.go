@@ -57,9 +57,9 @@ func (c *Call) RejectRisks(risks loss.Risks) error {
 		return nil
 	}
 
-	detail := "nothing was changed, because data could be lost: " + risks.String()
+	detail := "nothing was changed, because " + risks.Reason() + ": " + risks.String()
 	if c.Subject != nil && c.Subject.Kind == rbac.KindUser {
-		detail += `; to accept the loss, force the request (--force, or the field "force")`
+		detail += "; to accept the " + risks.Stake() + `, force the request (--force, or the field "force")`
 	}
 	return fault.Wrap(fault.Conflict, "engine.guard", detail, CauseLossRisk)
 }

@@ -42,7 +42,7 @@ var unguardedCommands = map[string]string{
 	"Concerns access, which can be granted again": `
 		CreateApplication CreateUser CreateSession CreateRefresh RotateRefresh ChangeApplication
 		SetApplicationStatus SetApplicationKey RevokeApplicationTokens DeleteApplication RevokeRefresh SetUserRoles
-		SetUserStatus DeleteUser SetPassword TouchSession EndSession EndSessions CreateInvitation DropInvitation
+		SetUserStatus SetPassword TouchSession EndSession EndSessions CreateInvitation DropInvitation
 		AcceptInvitation CreateDevice DecideDevice RedeemDevice PutPolicy DeletePolicy RevokeAccess
 		ContainApplication ContainUser AddPasskey UsePasskey RemovePasskey AddClientKey RemoveClientKey CreateIssuer
 		SetIssuerKeys DeleteIssuer CreateBinding DeleteBinding CreateServiceUser IssueCredential RevokeCredential

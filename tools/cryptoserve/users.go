@@ -118,15 +118,33 @@ then log in another way and register a new passkey. For a lost device,
 			Example: "  cryptoserve user remove-passkeys alice",
 			RunE:    printResultOfArg(a, byID(userID, withoutResult((*client.Client).RemovePasskeys)), printDone("passkeys removed")),
 		}),
-		a.requireConfirmation("user.delete", false, targetByLookup(userID), &cobra.Command{
-			Use: "delete USER", Short: "Delete a user and their sessions",
-			Long:    "Delete a user and revoke their sessions.\n\n" + remainingHelp + usersHelp,
-			Example: "  cryptoserve user delete alice",
-			RunE:    a.notingCredentials(printResultOfArg(a, byID(userID, withoutResult((*client.Client).DeleteUser)), printDone("deleted"))),
-		}),
+		a.userDeleteCommand(),
 		a.userResetCommand(),
 		a.credentialCommand(),
 	})
+}
+
+func (a *app) userDeleteCommand() *cobra.Command {
+	var force bool
+	deleteUser := func(c *client.Client, ctx context.Context, id string) error {
+		if force {
+			return c.DeleteUserWith(ctx, id, wire.DeleteUserRequest{Force: true})
+		}
+		return c.DeleteUser(ctx, id)
+	}
+
+	cmd := &cobra.Command{
+		Use: "delete USER", Short: "Delete a user and their sessions",
+		Long: `Delete a user and revoke their sessions. An identity provider's user who has not
+departed needs --force, because the next login could create the user again. To keep
+such a user out, use 'cryptoserve user disable'.
+
+` + remainingHelp + usersHelp,
+		Example: "  cryptoserve user delete alice",
+		RunE:    a.notingCredentials(printResultOfArg(a, byID(userID, withoutResult(deleteUser)), printDone("deleted"))),
+	}
+	addForceFlag(cmd, &force, "the identity provider could admit the user again")
+	return a.requireConfirmation("user.delete", false, targetByLookup(userID), cmd)
 }
 
 func (a *app) userCreateCommand() *cobra.Command {

@@ -40,6 +40,13 @@ func (p *provider) admit(found *profile) (Identity, error) {
 	}, nil
 }
 
+// isUnmanaged reports whether a Google account belongs to none of the allowed domains, whatever its address. A personal
+// account keeps a verified company address after its owner has left.
+func (p *provider) isUnmanaged(found *profile) bool {
+	isGoogle := p.Preset == Google || p.Issuer == googleIssuer
+	return isGoogle && len(p.AllowedDomains) > 0 && !slices.Contains(p.AllowedDomains, asciiLower(found.hostedDomain))
+}
+
 // roles returns the sorted roles that the groups map to, or the default roles if there are none.
 func (p *provider) roles(groups []string) []string {
 	var roles []string

@@ -42,6 +42,7 @@ const (
 	CauseTenant       fault.Cause = "tenant"       // the ID token is from another Azure tenant
 	CauseEmail        fault.Cause = "email"        // a verified email address is required but missing
 	CauseDomain       fault.Cause = "domain"       // the email domain is not allowed
+	CauseUnmanaged    fault.Cause = "unmanaged"    // no allowed domain manages the Google account
 	CauseOrganization fault.Cause = "organisation" // not a member of an allowed GitHub organization
 	CauseGroups       fault.Cause = "groups"       // the provider left the groups out of the ID token
 )

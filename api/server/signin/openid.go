@@ -177,6 +177,7 @@ func (o *openID) identify(ctx context.Context, d *metadata, token *oauth2.Token,
 		return nil, err
 	}
 	found := &profile{subject: id.Subject, name: idClaims.displayName()}
+	found.hostedDomain, _ = idClaims["hd"].(string)
 	if email, _ := idClaims["email"].(string); isTrue(idClaims[o.config.emailVerifiedClaim()]) {
 		if _, plain := emailDomain(email); plain {
 			found.email = email

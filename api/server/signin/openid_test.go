@@ -216,7 +216,7 @@ func TestEmails(t *testing.T) {
 				if tt.verified != nil {
 					i.Claims["email_verified"] = tt.verified
 				}
-				i.Claims["hd"] = "corp.example" // Google's hosted domain claim is not trusted
+				i.Claims["hd"] = "corp.example" // does not replace a verified address
 			}
 			p.Edit(edit)
 			defer p.Edit(nil)

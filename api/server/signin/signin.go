@@ -62,6 +62,8 @@ type profile struct {
 	email   string // empty unless verified
 	name    string
 	groups  []string
+	// hostedDomain is Google's hd claim: the domain of the organization that manages the account, or empty.
+	hostedDomain string
 }
 
 // protocol abstracts the differences between OpenID Connect and GitHub.
@@ -217,6 +219,7 @@ func (s *SignIn) Begin(ctx context.Context, name string, o BeginOptions) (redire
 //
 // A rejected sign-in returns fault.Unauthenticated, with the generic message in Detail and a fault.Cause. Finish
 // returns fault.Unavailable if the provider is unavailable, and fault.RateLimited if there are too many sign-ins.
+// With the cause CauseUnmanaged, it also returns its other results, so that the caller can admit an existing user.
 func (s *SignIn) Finish(
 	ctx context.Context, name string, query url.Values, cookie string,
 ) (who Identity, redirect string, err error) {
@@ -251,6 +254,9 @@ func (s *SignIn) Finish(
 		return Identity{}, "", deniedFor(&p.ProviderConfig, found, err)
 	}
 	who.Invitation = pending.Invitation
+	if p.isUnmanaged(found) {
+		return who, pending.Redirect, deniedFor(&p.ProviderConfig, found, denied(CauseUnmanaged))
+	}
 	return who, pending.Redirect, nil
 }
 

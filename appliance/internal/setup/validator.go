@@ -92,6 +92,7 @@ func (v *Validator) CheckFirstRun(ctx context.Context, in *wire.FirstRun) (Resul
 		found.ignored(&c, given)
 	}
 	v.checkSettings(ctx, found, &c, node.input)
+	found.openProviders(&c, values)
 	found.auditDisk(&c)
 	if in.Host != nil && !slices.Contains(c.CertificateNames(), in.Host.Name) {
 		found.warn("host.name", "The API certificate ignores host.name, because 'names' is set. Add the name there.")
@@ -244,4 +245,18 @@ func onHost(ctx context.Context, target backupfile.Target) bool {
 	}
 	mounted, err := d.Mounted(ctx)
 	return err == nil && !mounted
+}
+
+// openProviders rejects default roles that any account at a public provider would get.
+func (k *checks) openProviders(c *config.Config, cluster clustersettings.Values) {
+	section := "config"
+	if cluster[clustersettings.KeyProviders] != nil && !c.LoginProviders().Overridden {
+		section = clusterSection
+	}
+
+	for i, p := range c.SignIn.Definitions() {
+		if p.OpenDefaults() != "" {
+			k.problem(fmt.Sprintf("%s.%s[%d].default_roles", section, clustersettings.KeyProviders, i), p.OpenDefaultsProblem())
+		}
+	}
 }

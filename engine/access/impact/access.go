@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 )
@@ -49,8 +50,13 @@ var accessOperations = []Operation{
 			f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
 	})},
 	{Action: rbac.DeleteUser, plan: onDepartingUser(func(f *Facts, u *entity.User) []Effect {
-		return append([]Effect{f.sessionEffect(u), effect("The account is deleted. The user needs a new invitation to " +
-			"regain access."), f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
+		deleted := effect("The account is deleted. The user needs a new invitation to regain access.")
+		if u.Issuer != "" {
+			deleted = effect("The account is deleted. The identity provider decides whether the user regains access.")
+		}
+
+		return slices.Concat([]Effect{f.sessionEffect(u), deleted, f.createdApplicationsEffect(u)},
+			f.remainingCredentialEffects(u), f.riskEffects(command.DeleteUser{Tenant: u.Tenant, User: u.ID}))
 	})},
 	{Action: rbac.EndUserSessions, plan: onUser(func(f *Facts, u *entity.User) []Effect {
 		return []Effect{f.sessionEffect(u), effect("The user's pending invitations, approvals and approval " +

@@ -17,8 +17,8 @@ func (f *Facts) riskEffects(cmd command.Command) []Effect {
 	case len(risks) == 0:
 		return nil
 	case f.requestForced:
-		return []Effect{volatileEffect("", "The request is forced, and proceeds although data could be lost: %s.", risks)}
+		return []Effect{volatileEffect("", "The request is forced, and proceeds although %s: %s.", risks.Reason(), risks)}
 	default:
-		return []Effect{volatileEffect("", "The request fails unless it is forced, because data could be lost: %s.", risks)}
+		return []Effect{volatileEffect("", "The request fails unless it is forced, because %s: %s.", risks.Reason(), risks)}
 	}
 }

@@ -19,6 +19,8 @@ type Risk struct {
 	Evidence string
 	// SafeWay is how to get the same result without a loss: "raise the minimum version first".
 	SafeWay string
+	// Access marks a step that loses no data, but a restriction: somebody would keep or regain access.
+	Access bool
 }
 
 // Risks holds all the reasons against one step. The step is safe if there are none.
@@ -29,6 +31,22 @@ const (
 	maxShown       = 5
 	maxDescription = 800 // bytes
 )
+
+// Reason returns what could happen, as a clause that follows "because".
+func (risks Risks) Reason() string {
+	if len(risks) > 0 && !slices.ContainsFunc(risks, func(r Risk) bool { return !r.Access }) {
+		return "users could keep or regain access"
+	}
+	return "data could be lost"
+}
+
+// Stake returns the noun for what forcing accepts.
+func (risks Risks) Stake() string {
+	if slices.ContainsFunc(risks, func(r Risk) bool { return r.Access }) {
+		return "risk"
+	}
+	return "loss"
+}
 
 // String describes as many risks as fit in an error message, and counts the others.
 func (risks Risks) String() string {

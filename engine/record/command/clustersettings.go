@@ -1,12 +1,35 @@
 package command
 
-import "cryptoserve/engine/record/entity"
+import (
+	"slices"
+
+	"cryptoserve/engine/record/entity"
+)
 
 // SetClusterSettings stores the next revision of the cluster settings, and drops a pending request. It is rejected with
 // fault.Conflict unless the revision follows the current one, and with fault.Forbidden if the user needs a second
 // approver. Only revision 1 can be stored without a user.
 type SetClusterSettings struct {
 	Settings entity.ClusterSettings `cbor:"1,keyasint"`
+	Logouts  []Logout               `cbor:"2,keyasint,omitempty" since:"9"`
+}
+
+// Logout selects the users of an identity provider who have one of the roles. They are treated as by EndSessions, together
+// with the change of the settings that removes the provider or narrows its rules.
+type Logout struct {
+	Tenant string        `cbor:"1,keyasint"`
+	Issuer string        `cbor:"2,keyasint"`
+	Roles  []entity.Role `cbor:"3,keyasint"`
+}
+
+// Selects reports whether l applies to a user.
+func (l Logout) Selects(u *entity.User) bool {
+	return u.Issuer != "" && u.Issuer == l.Issuer && u.Tenant == l.Tenant && slices.ContainsFunc(l.Roles, u.Has)
+}
+
+// Equal reports whether two logouts have the same fields.
+func (l Logout) Equal(other Logout) bool {
+	return l.Tenant == other.Tenant && l.Issuer == other.Issuer && slices.Equal(l.Roles, other.Roles)
 }
 
 // Author implements Authored.
@@ -27,6 +50,8 @@ type DecideClusterSettings struct {
 	Approve bool   `cbor:"2,keyasint"`
 	By      string `cbor:"3,keyasint"`
 	At      int64  `cbor:"4,keyasint"`
+	// Logouts applies only to an approval.
+	Logouts []Logout `cbor:"5,keyasint,omitempty" since:"9"`
 }
 
 // Author implements Authored.

@@ -400,7 +400,7 @@ var examples = [len(kinds)]Command{
 	138: StartHistory{History: 7, At: 1760000000114},
 	139: ExpireKMIPLocks{Tenant: tenantID, At: 1760000000130},
 	140: SetUserDeparted{Tenant: tenantID, User: userID, Departed: true, At: 1760000000145},
-	141: SetClusterSettings{fullClusterSettings},
+	141: SetClusterSettings{Settings: fullClusterSettings},
 	142: RequestClusterSettings{entity.SettingsRequest{
 		ID: "settings_0123456789abcdef", Settings: fullClusterSettings, UserRevision: 3, ExpiresAt: 1760000000147,
 	}},
@@ -558,7 +558,15 @@ var extendedExamples = map[string]Command{
 		c.Member.Standby, c.Member.Demoted = true, true
 		return c
 	}(),
-	"ImportLegacy-scheduled":    ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
+	"ImportLegacy-scheduled": ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
+	"SetClusterSettings-logouts": func() Command {
+		c := example[SetClusterSettings]()
+		c.Settings.Parts, c.Logouts = fullSettingsParts, []Logout{fullLogout}
+		return c
+	}(),
+	"DecideClusterSettings-logouts": DecideClusterSettings{
+		ID: "settings_0123456789abcdef", Approve: true, By: userID, At: 1760000000148, Logouts: []Logout{fullLogout},
+	},
 	"ActivateMasterKey-lookups": ActivateMasterKey{Generation: 2, At: 1760000000052, KeepLookups: true},
 	"BeginMasterKey-tenant":     BeginMasterKey{Generation: 3, Maker: "node-1", RotateKeys: true, At: 1760000000055, Tenant: tenantID},
 	"ChangeApplication-patterns": func() Command {
@@ -962,3 +970,5 @@ func fullKMIPClient() entity.Application {
 	a.PrefixGrants, a.SecretGrants, a.KMIPCertificate = fullPatterns.Prefixes, fullPatterns.Secrets, &fullKMIPCertificate
 	return a
 }
+
+var fullLogout = Logout{Tenant: "tenant_0123456789abcdef", Issuer: "ldap:corp", Roles: []entity.Role{entity.Admin}}

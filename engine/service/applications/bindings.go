@@ -54,6 +54,9 @@ func (s *Service) CreateBinding(
 		if issuer == nil {
 			return nil, errNoIssuer
 		}
+		if err := entity.CheckBindingOwner(issuer.Issuer, spec.Subject, claims); err != nil {
+			return nil, err
+		}
 		created = Binding{Issuer: issuer, Record: &entity.WorkloadBinding{
 			ID: "binding_" + usecase.RandomID(), Tenant: app.Tenant, Application: app.ID, Issuer: issuer.ID,
 			Subject: spec.Subject, Claims: claims, CreatedBy: c.Subject.ID, CreatedAt: s.now().UnixMilli(),

@@ -3,6 +3,7 @@ package settings
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,6 +73,8 @@ type settingsProposal struct {
 	advisories []string
 	// forced reports whether the caller overrides the loss guard.
 	forced bool
+	// logouts selects the users who still have to be logged out when the change takes effect.
+	logouts []command.Logout
 	SettingsChange
 }
 
@@ -240,9 +243,13 @@ func (s *Service) prepareSettings(
 	if p.Nodes, err = s.checkOnMembers(ctx, p.next, p.keys); err != nil {
 		return err
 	}
+	if err := p.checkOpenProviders(); err != nil {
+		return err
+	}
 	if err := p.checkEffects(s.store.View()); err != nil {
 		return err
 	}
+	p.findLogouts(s.store.View())
 	if err := s.checkLogins(p); err != nil {
 		return err
 	}
@@ -319,7 +326,7 @@ func (s *Service) commitSettings(
 		if err := s.base.Commit(ctx, c, cmd); err != nil {
 			return err
 		}
-		return s.recordAdmissions(*r, p, audit.Success)
+		return errors.Join(s.logOutRemaining(ctx, p), s.recordAdmissions(*r, p, audit.Success))
 	})
 }
 
@@ -327,7 +334,9 @@ func (s *Service) settingsCommand(
 	ctx context.Context, p *settingsProposal, user *entity.User,
 ) (command.Command, error) {
 	if p.request != nil {
-		return command.DecideClusterSettings{ID: p.request.ID, Approve: true, By: user.ID, At: s.now().UnixMilli()}, nil
+		return command.DecideClusterSettings{
+			ID: p.request.ID, Approve: true, By: user.ID, At: s.now().UnixMilli(), Logouts: p.atomicLogouts(s.store.View()),
+		}, nil
 	}
 	settings, err := s.sealSettings(ctx, p.current, p.before, p.next)
 	if err != nil {
@@ -335,7 +344,7 @@ func (s *Service) settingsCommand(
 	}
 	settings.Origins = p.origins(s.store.View())
 	if settings.ChangedBy = user.ID; !p.NeedsApproval {
-		return command.SetClusterSettings{Settings: *settings}, nil
+		return command.SetClusterSettings{Settings: *settings, Logouts: p.atomicLogouts(s.store.View())}, nil
 	}
 	p.Request = "settings_" + usecase.RandomID()
 	if p.forced {

@@ -25,7 +25,7 @@ func isForced(r *entity.SettingsRequest) bool { return strings.HasSuffix(r.ID, f
 
 // settingsRisks returns the reasons why a validated and probed proposal needs forcing.
 func (s *Service) settingsRisks(p *settingsProposal) loss.Risks {
-	return slices.Concat(p.removedTargetRisks(), p.failedProbeRisks())
+	return slices.Concat(p.removedTargetRisks(), p.permanentRoleRisks(), p.failedProbeRisks())
 }
 
 // rejectRisks returns a conflict if the proposal has risks that were not accepted. Only the requester can force a change.
@@ -36,8 +36,9 @@ func (p *settingsProposal) rejectRisks(c *usecase.Call, action rbac.Action) erro
 	}
 
 	if !isForced(p.request) {
-		return fault.Wrap(fault.Conflict, opSettings, "the request was not approved, because data could be lost: "+
-			p.Risks.String()+"; to accept the loss, have the requester repeat the change with --force", usecase.CauseLossRisk)
+		return fault.Wrap(fault.Conflict, opSettings, "the request was not approved, because "+p.Risks.Reason()+": "+
+			p.Risks.String()+"; to accept the "+p.Risks.Stake()+", have the requester repeat the change with --force",
+			usecase.CauseLossRisk)
 	}
 
 	if action == rbac.ApproveClusterSettings {

@@ -194,13 +194,16 @@ func DenySelf(actor, u *entity.User, detail string) error {
 }
 
 // SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. A tenant's last
-// owner cannot lose that role.
+// owner cannot lose that role, and a role that an identity provider's mapping decides cannot be changed.
 func (s *Service) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []entity.Role) (*entity.User, error) {
 	return s.changeUser(ctx, c, rbac.ChangeRoles, id, func(actor, u *entity.User) (command.Command, error) {
 		if !entity.ValidRoles(roles) {
 			return nil, fault.BadField("roles", "must list at least one valid role, without duplicates")
 		}
 		if err := CheckAssignable(actor, roles...); err != nil {
+			return nil, err
+		}
+		if err := s.checkRolesLast(u, roles); err != nil {
 			return nil, err
 		}
 		return command.SetUserRoles{Tenant: u.Tenant, User: u.ID, Roles: roles}, nil
@@ -221,7 +224,7 @@ func (s *Service) SetUserDisabled(ctx context.Context, c *usecase.Call, id strin
 	})
 }
 
-// DeleteUser deletes a user and their sessions.
+// DeleteUser deletes a user and their sessions. It needs forcing for an identity provider's user who has not departed.
 func (s *Service) DeleteUser(ctx context.Context, c *usecase.Call, id string) error {
 	_, err := s.changeUser(ctx, c, rbac.DeleteUser, id, func(actor, u *entity.User) (command.Command, error) {
 		if err := DenySelf(actor, u, "you cannot delete your own account"); err != nil {

@@ -15,6 +15,8 @@ const (
 	causeConsent     fault.Cause = "consent"     // the tenant has not allowed the provider
 	causeRoles       fault.Cause = "roles"       // the provider maps the user to no role
 	causeDirectory   fault.Cause = "directory"   // the LDAP directory is unavailable
+	causeUnmanaged   fault.Cause = "unmanaged"   // a new user's account is not managed by the organization
+	causePublic      fault.Cause = "public"      // a new user has only default roles, which any public account would get
 	causeUnknownUser fault.Cause = "unknown-user"
 	causeInvitation  fault.Cause = "invitation" // unknown, used or expired
 	causeInviter     fault.Cause = "inviter"    // the inviter is no longer allowed to invite

@@ -24,6 +24,8 @@ type ProviderRules struct {
 	ApplianceRoles bool
 	// Tenant is the name of the tenant whose roles it manages.
 	Tenant string
+	// Definition has all of the provider's rules. If it is nil, they are taken to be current and not public.
+	Definition *clustersettings.Provider
 }
 
 // Identity is a user as authenticated by an identity provider.
@@ -36,19 +38,23 @@ type Identity struct {
 	Email    string // empty unless the provider verified it
 	Name     string
 	Roles    []entity.Role
+	Groups   []string // as far as the provider reports them
+	// Unmanaged means that the provider does not vouch for the account as the organization's. Only an existing user can
+	// log in with it.
+	Unmanaged bool
 	// Invitation is the hash of the invitation code that started the login, if any.
 	Invitation *[32]byte
 	Rules      ProviderRules
 }
 
-// applianceRoles are the roles that apply to the whole appliance rather than one tenant.
-var applianceRoles = []entity.Role{entity.Operator, entity.Auditor, entity.Backup}
+// ApplianceRoles are the roles that apply to the whole appliance rather than one tenant.
+var ApplianceRoles = []entity.Role{entity.Operator, entity.Auditor, entity.Backup}
 
 // roles returns the mapped roles that the provider is allowed to assign, without duplicates.
 func (i *Identity) roles() []entity.Role {
 	var list []entity.Role
 	for _, r := range entity.Roles {
-		if slices.Contains(i.Roles, r) && (i.Rules.ApplianceRoles || !slices.Contains(applianceRoles, r)) {
+		if slices.Contains(i.Roles, r) && (i.Rules.ApplianceRoles || !slices.Contains(ApplianceRoles, r)) {
 			list = append(list, r)
 		}
 	}
@@ -107,6 +113,9 @@ func (s *Service) signIn(
 		}
 		return deny(signInDenied(causeRoles))
 	}
+	if user == nil && s.rulesNarrowed(&entity.User{Roles: principal.roles()}, principal.Rules.Definition) {
+		return deny(signInDenied(causeChanged))
+	}
 	id := "user_" + usecase.RandomID()
 	create, err := s.newUserCommand(view, tenant, principal, id)
 	if user == nil && err != nil {
@@ -136,6 +145,9 @@ func (s *Service) signIn(
 		if info, err = s.startSession(ctx, c, r, user, principal.Provider, session); err != nil {
 			return err
 		}
+		if s.rulesNarrowed(info.User, principal.Rules.Definition) {
+			return s.abandonSession(ctx, c, session, causeChanged)
+		}
 		return s.recheckConsent(ctx, c, &info, principal)
 	})
 	if err != nil {
@@ -164,6 +176,10 @@ func admitsProvider(view usecase.View, tenant *entity.Tenant, principal *Identit
 func (s *Service) newUserCommand(
 	view usecase.View, tenant *entity.Tenant, principal *Identity, id string,
 ) (command.Command, error) {
+	if principal.Unmanaged {
+		return nil, signInDenied(causeUnmanaged)
+	}
+
 	u := entity.User{
 		ID: id, Tenant: tenant.ID, Name: s.unusedName(view.Tenant(tenant.ID), principal),
 		Roles:  principal.roles(),
@@ -187,6 +203,9 @@ func (s *Service) newUserCommand(
 	}
 	if len(u.Roles) == 0 {
 		return nil, signInDenied(causeUnknownUser)
+	}
+	if p := principal.Rules.Definition; p != nil && p.OpenDefaults() != "" && !p.MapsAny(principal.Groups) {
+		return nil, signInDenied(causePublic)
 	}
 	return command.CreateUser{User: u}, nil
 }
@@ -233,7 +252,7 @@ func (s *Service) mapRoles(
 	var roles []entity.Role
 	given := append(principal.roles(), soleHeldRoles(view, u)...)
 	for _, role := range entity.Roles {
-		kept := !principal.Rules.ApplianceRoles && slices.Contains(applianceRoles, role) && u.Has(role)
+		kept := !principal.Rules.ApplianceRoles && slices.Contains(ApplianceRoles, role) && u.Has(role)
 		if slices.Contains(given, role) || kept {
 			roles = append(roles, role)
 		}

@@ -39,6 +39,7 @@ type Service struct {
 	// hash, so that the response time does not reveal those cases.
 	decoy       string
 	directories atomic.Pointer[[]*DirectoryProvider]
+	providers   atomic.Pointer[Providers]
 	// missingSince maps a tenant and the issuer of its directory users to when this node, as the leader, first found no
 	// provider for them.
 	missingSince sync.Map
@@ -51,9 +52,12 @@ func New(base *usecase.Base, d Deps, c Config) *Service {
 	if c.VerifyPassword == nil {
 		c.VerifyPassword = password.Verify
 	}
-	return &Service{
+	s := &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, fips: d.FIPS,
 		touches: limit.NewBuckets[[32]byte](maxPollers), devicePolls: limit.NewBuckets[[32]byte](maxPollers),
 		verify: c.VerifyPassword, decoy: password.Decoy(d.FIPS.Choose(algs.Argon2id)),
 	}
+
+	usecase.GuardLoss(base, s.deletionRisks)
+	return s
 }

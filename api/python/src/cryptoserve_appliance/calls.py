@@ -1076,9 +1076,9 @@ def read_user(user: str) -> Request[wire.User]:
     return Request("GET", f"/api/v1/users/{one(user)}", repeatable=True)
 
 
-def delete_user(user: str) -> Request[dict[str, object]]:
+def delete_user(user: str, body: wire.DeleteUserRequest) -> Request[dict[str, object]]:
     """Deletes a user and their sessions."""
-    return Request("DELETE", f"/api/v1/users/{one(user)}")
+    return Request("DELETE", f"/api/v1/users/{one(user)}", body)
 
 
 def set_user_roles(user: str, body: wire.RolesRequest) -> Request[wire.User]:

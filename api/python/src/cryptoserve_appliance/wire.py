@@ -1158,6 +1158,10 @@ class InvitedTenant(TypedDict):
     invitation_expires_at: str
 
 
+class DeleteUserRequest(TypedDict):
+    force: NotRequired[bool]
+
+
 class DeleteTenantRequest(TypedDict):
     reason: NotRequired[str]
     wait_days: NotRequired[int]

@@ -122,7 +122,7 @@ func (c Config) Problems() (list []error) {
 		bad("id_attribute: %q is not an attribute name", c.IDAttribute)
 	}
 	if len(c.RoleMapping) == 0 && len(c.DefaultRoles) == 0 {
-		bad("role_mapping: no user could log in; map a group to a role, or set default_roles")
+		bad("role_mapping: no user could log in; map a group to a role, or remove the provider to end its users' access")
 	}
 	base, baseErr := foldDNWith(c.GroupBaseDN, users.FoldName)
 	for _, group := range slices.Sorted(maps.Keys(c.RoleMapping)) {
