@@ -13,7 +13,8 @@ import (
 )
 
 // This file has the matrix of credential kinds and ways to revoke them. Each cell presents a real credential before and
-// after the revocation, and compares the result with the plan. credentialissue_test.go issues and presents them.
+// after the revocation, and again after an earlier export is applied. It also compares the result with the plan.
+// credentialissue_test.go issues and presents the credentials.
 
 // origin says how a credential is related to eve, the user whom the responses concern.
 type origin string
@@ -286,10 +287,16 @@ func TestInvariant28CredentialMatrix(t *testing.T) {
 				// revocation.
 				w.present(true, func(c *credentialCell, works bool) { c.wantWorking(t, works) })
 				w.present(false, func(c *credentialCell, works bool) { c.wantWorking(t, works) })
+				earlier := w.export()
+
 				column.run(w)
 				w.Clock.Advance(10 * time.Second) // a revocation also covers tokens that are signed within the clock skew
-				w.present(false, func(c *credentialCell, works bool) { c.check(t, way, works) })
-				w.present(true, func(c *credentialCell, works bool) { c.check(t, way, works) })
+				w.checkCells(t, way, "after the revocation")
+
+				if way != tenantDisable { // no user of a disabled tenant can apply anything
+					w.applyManifest(earlier)
+					w.checkCells(t, way, "after apply")
+				}
 			}
 		})
 	}
@@ -337,15 +344,22 @@ func (c *credentialCell) wantWorking(t *testing.T, works bool) {
 	}
 }
 
-func (c *credentialCell) check(t *testing.T, way ways, works bool) {
+// checkCells presents every credential, and compares the result with the matrix and the plan.
+func (w *credentialWorld) checkCells(t *testing.T, way ways, when string) {
+	for _, singleUse := range []bool{false, true} {
+		w.present(singleUse, func(c *credentialCell, works bool) { c.check(t, way, when, works) })
+	}
+}
+
+func (c *credentialCell) check(t *testing.T, way ways, when string, works bool) {
 	if want := !c.row.stopped(way, c.origin); works != want {
-		t.Errorf("%s work: %v, want %v", c, works, want)
+		t.Errorf("%s: %s work: %v, want %v", when, c, works, want)
 	}
 	concerned := c.origin != unrelated || way == incidentNode
 	if listed := c.listedIn(c.revoked); c.revoked != nil && listed != !works {
-		t.Errorf("%s work: %v, listed as revoked: %v", c, works, listed)
+		t.Errorf("%s: %s work: %v, listed as revoked: %v", when, c, works, listed)
 	}
 	if listed := c.listedIn(c.remaining); c.remaining != nil && listed != (works && concerned) {
-		t.Errorf("%s work: %v, listed as remaining: %v", c, works, listed)
+		t.Errorf("%s: %s work: %v, listed as remaining: %v", when, c, works, listed)
 	}
 }
