@@ -12597,6 +12597,7 @@ components:
         created_at: { type: string, format: date-time }
         updated_by: { type: string, description: The ID of the user who last set the keys. }
         updated_at: { type: string, format: date-time }
+        withdrawn: { type: array, items: { type: string }, description: "Opaque IDs of the keys that were revoked or replaced outside a manifest, which `apply` does not restore unless forced." }
         warnings: { type: array, items: { type: string }, description: "The skipped keys of the JWK Set just supplied, with the reasons." }
     IssuerKey:
       type: object

@@ -151,7 +151,7 @@ var settingsTypes = map[string]settingsType{
 	"wire.Budget":       {},
 
 	// Workload identity.
-	"entity.WorkloadIssuer":     {other: "ID Tenant CreatedAt UpdatedBy UpdatedAt KeysRevoked Stamps"},
+	"entity.WorkloadIssuer":     {other: "ID Tenant CreatedAt UpdatedBy UpdatedAt KeysRevoked Withdrawn Stamps"},
 	"entity.WorkloadBinding":    {other: "Stamps"},
 	"entity.BindingSpec":        {notCopies: "manifest.planner.checkBinding"},
 	"applications.IssuerSpec":   {},

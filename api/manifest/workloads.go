@@ -128,6 +128,8 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 		change.Confirm = true
 		change.Notes = []string{"an incident response revoked this issuer's keys; check that the file has new ones"}
 		p.holdBack(&change, "its keys were revoked")
+	} else if want.record().TrustsAny(stored.Withdrawn) {
+		p.holdBack(&change, "these keys were replaced")
 	}
 	p.add(change)
 }

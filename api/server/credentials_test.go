@@ -295,6 +295,7 @@ func TestInvariant28CredentialMatrix(t *testing.T) {
 
 				if way != tenantDisable { // no user of a disabled tenant can apply anything
 					w.applyManifest(earlier)
+					w.Clock.Advance(time.Minute) // refills the login rate limit
 					w.checkCells(t, way, "after apply")
 				}
 			}

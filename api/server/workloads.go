@@ -91,7 +91,7 @@ func wireIssuer(i *entity.WorkloadIssuer) wire.Issuer {
 	out := wire.Issuer{
 		Name: i.Name, Issuer: i.Issuer, Audience: i.Audience, Discovery: i.UsesDiscovery(),
 		Keys: make([]wire.IssuerKey, 0, len(i.Keys)), CreatedAt: formatUnixMilli(i.CreatedAt), UpdatedBy: i.UpdatedBy,
-		UpdatedAt: formatUnixMilli(i.UpdatedAt),
+		UpdatedAt: formatUnixMilli(i.UpdatedAt), Withdrawn: i.Withdrawn,
 	}
 	for _, k := range i.Keys {
 		out.Keys = append(out.Keys, wire.IssuerKey{

@@ -2681,6 +2681,9 @@ type Issuer struct {
 	UpdatedBy string `json:"updated_by"`
 	// An RFC 3339 time.
 	UpdatedAt string `json:"updated_at"`
+	// Opaque IDs of the keys that were revoked or replaced outside a manifest, which apply does not restore unless
+	// forced.
+	Withdrawn []string `json:"withdrawn,omitempty"`
 	// The skipped keys of the JWK Set just supplied, with the reasons.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -144,6 +144,12 @@ func mergeIssuer(p *planner, current, backup *entity.WorkloadIssuer, o order) {
 		next = issuerWithKeys(current, slices.DeleteFunc(slices.Clone(current.Keys), untrustedThere))
 	}
 
+	if o.lostChanges() && len(backup.Withdrawn) > 0 {
+		marked := *next
+		marked.Withdrawn = next.Untrusted(slices.Concat(current.Withdrawn, backup.Withdrawn))
+		next = &marked
+	}
+
 	p.merged(tableIssuers, current, next, backup, o.forward())
 }
 

@@ -107,9 +107,13 @@ func revokeOneClientKey(r *revocation, c *credential.Credential) {
 
 // revokeIssuerKeys keeps the bindings, so that the workloads resume once an administrator sets the keys again.
 func revokeIssuerKeys(r *revocation, c *credential.Credential) {
-	replace(r.txn, tableIssuers, c.Record.(*entity.WorkloadIssuer), func(n *entity.WorkloadIssuer) {
+	issuer := c.Record.(*entity.WorkloadIssuer)
+	replace(r.txn, tableIssuers, issuer, func(n *entity.WorkloadIssuer) {
 		n.Keys = nil
 		n.KeysRevoked = true
+		if since9(r.txn) {
+			n.Withdrawn = issuer.Withdrawing(n)
+		}
 	})
 }
 

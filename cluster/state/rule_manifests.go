@@ -39,8 +39,7 @@ func applyFrom(txn *memdb.Txn, origin command.Origin, c command.Command) command
 	case command.CreateKey:
 		return w.unless(w.deleted(c.NamedKey.Tenant, c.NamedKey.Name, entity.DeletedKey, entity.DeletedClientObject))
 	case command.SetIssuerKeys:
-		issuer := issuerOf(txn, c.Tenant, c.Issuer)
-		return w.unless(issuer != nil && issuer.KeysRevoked)
+		return w.setIssuerKeys(c)
 
 	case command.SetApplicationStatus:
 		return setStatusFrom(w, tableApplications, c.Status == entity.Enabled,
@@ -88,6 +87,24 @@ func (w manifestWrite) createApplication(a *entity.Application) command.Outcome 
 	if out.Refused == 0 {
 		w.setMark(a.Tenant, a.ID, entity.Withdrawals{})
 	}
+	return out
+}
+
+func (w manifestWrite) setIssuerKeys(c command.SetIssuerKeys) command.Outcome {
+	before := issuerOf(w.txn, c.Tenant, c.Issuer)
+	if before == nil {
+		return issuerNotFound
+	}
+
+	next := entity.WorkloadIssuer{Keys: c.Keys}
+	out := w.unless(before.KeysRevoked || next.TrustsAny(before.Withdrawn))
+	if out.Refused != 0 {
+		return out
+	}
+
+	amend(w.txn, tableIssuers, issuerOf(w.txn, c.Tenant, c.Issuer), func(n *entity.WorkloadIssuer) {
+		n.Withdrawn = n.Untrusted(before.Withdrawn)
+	})
 	return out
 }
 

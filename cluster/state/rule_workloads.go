@@ -77,6 +77,10 @@ func setIssuerKeys(txn *memdb.Txn, c command.SetIssuerKeys) command.Outcome {
 		return issuerKeyInUse
 	}
 
+	if since9(txn) {
+		next.Withdrawn = i.Withdrawing(&next)
+	}
+
 	put(txn, tableIssuers, &next)
 	return accepted
 }

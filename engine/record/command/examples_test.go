@@ -553,6 +553,11 @@ var extendedExamples = map[string]Command{
 		c.Issuer.KeysRevoked = true
 		return c
 	}(),
+	"CreateIssuer-withdrawn": func() Command {
+		c := example[CreateIssuer]()
+		c.Issuer.KeysRevoked, c.Issuer.Withdrawn = true, []string{"discovery"}
+		return c
+	}(),
 	"AddMember-standby": func() Command {
 		c := example[AddMember]()
 		c.Member.Standby, c.Member.Demoted = true, true

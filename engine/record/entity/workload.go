@@ -38,6 +38,8 @@ type WorkloadIssuer struct {
 	UpdatedAt int64  `cbor:"9,keyasint"`
 	// KeysRevoked is set if an incident response removed the static keys. No token is accepted until keys are set again.
 	KeysRevoked bool `cbor:"10,keyasint,omitempty"`
+	// Withdrawn identifies the keys, and discovery, that were revoked or replaced outside a manifest, oldest first.
+	Withdrawn []string `cbor:"11,keyasint,omitempty" since:"9"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

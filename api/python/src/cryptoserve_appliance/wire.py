@@ -1597,6 +1597,7 @@ class Issuer(TypedDict):
     created_at: str
     updated_by: str
     updated_at: str
+    withdrawn: NotRequired[list[str]]
     warnings: NotRequired[list[str]]
 
 
