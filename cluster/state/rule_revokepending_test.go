@@ -198,7 +198,7 @@ func TestInvariant04NothingIsLeftBehind(t *testing.T) {
 		stays []string
 	}{
 		"she changes her password":            {herOwn(command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$new", Keep: statetest.CodeHash(1, 6)}), []string{"passkey"}},
-		"her password is reset":               {command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$new", By: statetest.UserID("ten-a", 1)}, []string{"passkey"}},
+		"her password is reset":               {command.SetPassword{Tenant: "ten-a", User: revokedUser, Password: "$new", By: statetest.UserID("ten-a", 1)}, nil},
 		"her sessions are ended":              {command.EndSessions{Tenant: "ten-a", User: revokedUser}, []string{"password", "passkey"}},
 		"she ends a session that is not hers": {herOwn(command.EndSession{Hash: statetest.CodeHash(1, 5)}), []string{"password", "passkey"}},
 		"she signs out":                       {herOwn(command.EndSession{Hash: statetest.CodeHash(1, 6)}), slices.DeleteFunc(slices.Clone(everything), func(n string) bool { return n == "sign-in of a program" })},
