@@ -6603,7 +6603,8 @@ paths:
       operationId: changeContext
       summary: Replaces a context's configuration
       description: >-
-        An omitted algorithm or format is unchanged; every other omitted member is cleared. Changing the algorithm or
+        An omitted algorithm or format is unchanged. Every other omitted member is reset, and the request is rejected if
+        that would weaken algorithm_policy, layers, rotation_days, rotate_after or consistency. Changing the algorithm or
         format creates a new key version. Data encrypted under older versions remains decryptable.
       tags: [contexts]
       x-roles: [admin, owner]
@@ -11953,6 +11954,7 @@ components:
           pattern: ^[0-9a-f]{64}$
           description: The SHA-256 digest of the client certificate's SubjectPublicKeyInfo.
         created_by: { type: string, description: The ID of the user who created the application. Empty if the appliance created it. }
+        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "Identifies the current content, for use in an update. The numbers have no order." }
         created_at: { type: string, format: date-time }
         tokens_revoked_at:
           type: string
@@ -12220,12 +12222,13 @@ components:
       type: object
       description: >-
         The application's decryption budget in the context, over a sliding window. The default comes from the tenant's
-        settings. 0 means no limit.
+        settings. 0 means no limit. An empty object, or 0 in all members, removes the budget. An update that omits a stored
+        limit is rejected.
       additionalProperties: false
       properties:
         records: { type: integer, minimum: 0 }
         bytes: { type: integer, minimum: 0 }
-        seconds: { type: integer, minimum: 1, maximum: 31622400 }
+        seconds: { type: integer, minimum: 0, maximum: 31622400 }
     PagePosition:
       type: object
       additionalProperties: false
@@ -12957,6 +12960,7 @@ components:
         previous_secret_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SecretGrant" } }
         signing_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SigningGrant" }, description: "If omitted, the signing grants are unchanged." }
         previous_signing_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SigningGrant" } }
+        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "The revision that the update is based on. If the application has changed since, the request fails with a conflict. If 0 or omitted, the update replaces whatever is stored." }
     IssuedApplication:
       type: object
       description: >-
@@ -13656,7 +13660,9 @@ components:
           description: The number of applications with a grant for the context. Not returned to applications.
     ChangeContextRequest:
       type: object
-      description: An omitted algorithm or format stays unchanged; every other omitted member is cleared.
+      description: >-
+        An omitted algorithm or format stays unchanged. Every other omitted member is reset, and the request is rejected
+        if that would weaken a stored protection. To remove a protection, send its empty value, such as {} for layers.
       additionalProperties: false
       required: [revision]
       properties:
@@ -13739,6 +13745,7 @@ components:
             The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If
             empty or omitted, it applies to all.
         enabled: { type: boolean, default: true, description: Whether the policy is enabled. The default is true. }
+        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "The revision that the update is based on. If the policy has changed since, the request fails with a conflict. If 0 or omitted, the update replaces whatever is stored." }
     CreatePolicyRequest:
       type: object
       additionalProperties: false
@@ -13761,6 +13768,7 @@ components:
             The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If
             empty or omitted, it applies to all.
         enabled: { type: boolean, default: true, description: Whether the policy is enabled. The default is true. }
+        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "Must be 0 or omitted." }
     Policy:
       type: object
       additionalProperties: false
@@ -13785,6 +13793,7 @@ components:
         created_at: { type: string, format: date-time, description: The creation time. Absent for policy templates. }
         updated_at: { type: string, format: date-time }
         warnings: { type: array, items: { type: string }, description: Warnings about the change just made. }
+        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "Identifies the current content, for use in an update. The numbers have no order." }
     PoliciesResponse:
       type: object
       additionalProperties: false
@@ -15402,7 +15411,7 @@ components:
             `cryptoserve apply`, whose requests have the header `Manifest-Apply`. An update ignores it.
         decrypt_budget:
           $ref: "#/components/schemas/Budget"
-          description: Limits what each application decrypts in each context; absent means no limit.
+          description: Limits what each application decrypts in each context; absent means no limit. An update that omits a stored limit is rejected; an empty object removes the budget.
         approvals:
           type: array
           items: { $ref: "#/components/schemas/ApprovalRule" }

@@ -139,6 +139,14 @@ func post(to endpoint, body any) operation {
 
 // call executes an operation with retries and decodes the response.
 func call[T any](ctx context.Context, c *Client, op operation) (T, error) {
+	if isReplacement(op.body) {
+		return replace[T](ctx, c, op)
+	}
+	return execute[T](ctx, c, op)
+}
+
+// execute is like call, and sends the body as it is.
+func execute[T any](ctx context.Context, c *Client, op operation) (T, error) {
 	var answer, none T
 	if op.err != nil {
 		return none, op.err

@@ -2112,7 +2112,8 @@ func (c *Client) Context(ctx context.Context, name string) (wire.ContextDetail, 
 
 // ChangeContext replaces a context's configuration.
 //
-// An omitted algorithm or format is unchanged; every other omitted member is cleared. Changing the algorithm or
+// An omitted algorithm or format is unchanged. Every other omitted member is reset, and the request is rejected if
+// that would weaken algorithm_policy, layers, rotation_days, rotate_after or consistency. Changing the algorithm or
 // format creates a new key version. Data encrypted under older versions remains decryptable.
 //
 // It calls PUT /api/v1/contexts/{context}. It is not retried if the outcome of an attempt is unknown.

@@ -182,6 +182,47 @@ func Put(list []Spec, s Spec) []Spec {
 	return append(list, s)
 }
 
+// Limits records which limits of a grant a user has named.
+type Limits struct{ Records, Bytes, MaxKeys bool }
+
+// Regrant is like Put, but an existing grant keeps the limits that are not named.
+func Regrant(list []Spec, s Spec, named Limits) []Spec {
+	var stored Spec
+	if i := Index(list, s.Name); i >= 0 {
+		stored = list[i]
+	}
+
+	managed := stored.Manage && s.Manage || stored.ManageSigning
+	if managed && !named.MaxKeys {
+		s.MaxKeys = stored.MaxKeys
+	}
+
+	s.Budget = mergeBudget(stored.Budget, s.Budget, named)
+	return Put(list, s)
+}
+
+// mergeBudget returns the stored budget with the named limits of the next one, or nil if that leaves no limit.
+func mergeBudget(stored, next *wire.GrantBudget, named Limits) *wire.GrantBudget {
+	if !named.Records && !named.Bytes {
+		return stored
+	}
+
+	merged := *cmp.Or(stored, &wire.GrantBudget{})
+	next = cmp.Or(next, &wire.GrantBudget{})
+	merged.Seconds = cmp.Or(next.Seconds, merged.Seconds)
+	if named.Records {
+		merged.Records = next.Records
+	}
+	if named.Bytes {
+		merged.Bytes = next.Bytes
+	}
+
+	if merged.Records == 0 && merged.Bytes == 0 {
+		return nil
+	}
+	return &merged
+}
+
 // Add is like Put, but an existing grant keeps its permissions, budget and key quota.
 func Add(list []Spec, s Spec) []Spec {
 	i := Index(list, s.Name)

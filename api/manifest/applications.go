@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/grantspec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -129,7 +130,11 @@ func (p *planner) updateApplication(stored wire.Application, current, want *Appl
 		request := grantspec.Change(team, description, previous, grants)
 		previous = grants
 		return func(ctx context.Context, _ *Change) error {
-			_, err := p.client.ChangeApplication(ctx, stored.ID, request)
+			request.Revision = stored.Revision
+			updated, err := p.client.ChangeApplication(client.WithBase(ctx, stored), stored.ID, request)
+			if err == nil {
+				stored = updated // the next update is based on this one
+			}
 			return err
 		}
 	}

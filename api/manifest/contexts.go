@@ -7,6 +7,7 @@ import (
 	"math"
 	"reflect"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
@@ -88,7 +89,7 @@ func (p *planner) updateContext(stored wire.Context, c Context, fields []FieldCh
 		Action: "update", Kind: "context", Name: c.Name, Fields: fields, phase: phaseUpdate, needs: rbac.ChangeContext,
 		run: func(ctx context.Context, change *Change) error {
 			request.Force = change.force
-			updated, err := p.client.ChangeContext(ctx, c.Name, request)
+			updated, err := p.client.ChangeContext(client.WithBase(ctx, stored), c.Name, request)
 			change.Notes = append(change.Notes, updated.Warnings...)
 			return err
 		},

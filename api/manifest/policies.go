@@ -58,6 +58,7 @@ func (p *planner) planPolicy(path string, declared Policy) {
 	spec := wire.PolicySpec{
 		Description: want.Description, Expression: want.Expression, Message: want.Message,
 		Enforcement: want.Enforcement, Contexts: want.Contexts, Operations: want.Operations, Enabled: &want.Enabled,
+		Revision: stored.Revision,
 	}
 	change.run = func(ctx context.Context, change *Change) (err error) {
 		var saved wire.Policy

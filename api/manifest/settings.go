@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
@@ -115,7 +116,7 @@ func (p *planner) settingsChange(from, to Settings, revision uint32, reason stri
 		Action: "update", Kind: "settings", Fields: diff(from, to), phase: when, needs: rbac.ChangeSettings,
 		previews: []wire.ActRequest{{Act: string(entity.ActionChangeSettings)}},
 		run: func(ctx context.Context, change *Change) error {
-			result, err := p.client.ChangeSettings(ctx, request)
+			result, err := p.client.ChangeSettings(client.WithBase(ctx, wire.Settings{DecryptBudget: &from.DecryptBudget}), request)
 			if result.Approval != nil {
 				change.Status, change.Approval = Pending, result.Approval.ID
 			}

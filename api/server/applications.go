@@ -26,7 +26,7 @@ func applicationRoutes(l Limits) []route {
 			withBody((*Server).createApplication))),
 		register,
 		getRoute(l, one, rbac.ReadApplication, (*Server).getApplication),
-		writeRoute(l, http.MethodPut, one, rbac.ChangeApplication, withBody((*Server).updateApplication)),
+		writeRoute(l, http.MethodPut, one, rbac.ChangeApplication, withReplacement((*Server).updateApplication, wireApplication)),
 		writeRoute(l, http.MethodPost, one+"/disable", rbac.DisableApplication,
 			setApplicationStatus(entity.Disabled)),
 		writeRoute(l, http.MethodPost, one+"/enable", rbac.EnableApplication,
@@ -87,6 +87,8 @@ func wireApplication(a *entity.Application) wire.Application {
 	for _, g := range a.SigningGrants {
 		out.SigningGrants = append(out.SigningGrants, wire.SigningGrant(g))
 	}
+
+	out.Revision = applicationRevision(&out)
 	return out
 }
 
@@ -147,6 +149,10 @@ func (s *Server) updateApplication(x *exchange, in *wire.ChangeApplicationReques
 	if in.PreviousGrants != nil {
 		change.Before = parseGrants(*in.PreviousGrants)
 	}
+	if in.Revision != 0 {
+		change.IsCurrent = func(stored *entity.Application) bool { return wireApplication(stored).Revision == in.Revision }
+	}
+
 	return respondAs(x, s.wireOneApplication)(s.config.Engine.Applications.ChangeApplication(x.r.Context(), &x.call,
 		x.params.ByName("application"), change))
 }

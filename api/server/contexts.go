@@ -2,6 +2,7 @@ package server
 
 import (
 	"math"
+	"reflect"
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
@@ -14,6 +15,10 @@ const contextsPath = "/api/v1/contexts"
 
 func (s *Server) listContexts(x *exchange) error {
 	return respondList(x, "contexts", s.config.Engine.Contexts.Contexts, loading[*entity.Context](wireContext), "prefix")
+}
+
+func wireContextRecord(c *entity.Context) wire.Context {
+	return wireContext(contexts.ContextInfo{Record: c})
 }
 
 func wireContext(info contexts.ContextInfo) wire.Context {
@@ -126,6 +131,10 @@ func (s *Server) getContext(x *exchange) error {
 }
 
 func (s *Server) updateContext(x *exchange, in *wire.ChangeContextRequest) error {
+	if in.Layers != nil && reflect.ValueOf(*in.Layers).IsZero() {
+		in.Layers = nil // an empty object removes the classification
+	}
+
 	change := contexts.ContextChange{Revision: in.Revision}
 	spec := &change.ContextSpec
 	spec.Description, spec.Algorithm, spec.Layers = in.Description, algs.Canonical(in.Algorithm), parseLayers(in.Layers)

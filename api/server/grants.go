@@ -21,12 +21,20 @@ func wirePrefixGrant(g entity.PrefixGrant) wire.PrefixGrant {
 	}
 }
 
+// parseGrantBudget returns nil for an empty budget, which leaves the grant with the tenant's.
+func parseGrantBudget(b *wire.GrantBudget) *entity.Budget {
+	if b == nil || *b == (wire.GrantBudget{}) {
+		return nil
+	}
+	return (*entity.Budget)(b)
+}
+
 func parseGrants(list []wire.Grant) []entity.Grant {
 	grants := make([]entity.Grant, 0, len(list))
 	for _, g := range list {
 		grants = append(grants, entity.Grant{
 			Context: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
-			Budget: (*entity.Budget)(g.Budget), NamedKeys: entity.KeyCoverage(g.NamedKeys),
+			Budget: parseGrantBudget(g.Budget), NamedKeys: entity.KeyCoverage(g.NamedKeys),
 		})
 	}
 	return grants
@@ -41,7 +49,7 @@ func parsePrefixGrants(list *[]wire.PrefixGrant) *[]entity.PrefixGrant {
 	for _, g := range *list {
 		grants = append(grants, entity.PrefixGrant{
 			Prefix: entity.PrefixOf(g.Pattern), Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
-			Budget: (*entity.Budget)(g.Budget), Manage: g.Manage, MaxKeys: g.MaxKeys,
+			Budget: parseGrantBudget(g.Budget), Manage: g.Manage, MaxKeys: g.MaxKeys,
 		})
 	}
 	return &grants

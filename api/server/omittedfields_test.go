@@ -49,7 +49,7 @@ var updateRequests = map[string]struct {
 		prefix_grants.encrypt prefix_grants.decrypt prefix_grants.compromised prefix_grants.budget
 		prefix_grants.budget.records prefix_grants.budget.bytes prefix_grants.budget.seconds prefix_grants.manage
 		prefix_grants.max_keys secret_grants secret_grants.store secret_grants.path secret_grants.read
-		secret_grants.write signing_grants signing_grants.context signing_grants.max_keys
+		secret_grants.write signing_grants signing_grants.context signing_grants.max_keys revision
 		grants.named_keys`}, // it has no zero; TestOnlyAnAdministratorExtendsAGrantToNamedKeys shows that it is kept
 	"changeClusterSettings": {wire.ChangeClusterSettingsRequest{}, "set unset revision dry_run confirm force"},
 	"changeContext": {wire.ChangeContextRequest{}, `
@@ -70,7 +70,7 @@ var updateRequests = map[string]struct {
 	"changeDualControl": {wire.DualControlChange{}, "action users request"},
 	"changePassword":    {wire.ChangePasswordRequest{}, "current new"},
 	"changePolicy": {wire.PolicySpec{}, `
-		description expression message enforcement contexts operations enabled`},
+		description expression message enforcement contexts operations enabled revision`},
 	"changeSecretMetadata": {wire.ChangeSecretMetadataRequest{}, `
 		path labels labels.name labels.value remove_labels require_cas`},
 	"changeSettings": {wire.ChangeSettingsRequest{}, `
@@ -89,14 +89,19 @@ var updateRequests = map[string]struct {
 	"setUserRoles":      {wire.RolesRequest{}, "roles"},
 }
 
+var updateName = regexp.MustCompile(`^(change|configure|set|update)[A-Z]`)
+
+// isUpdate reports whether an operation updates a record.
+func isUpdate(id string, op operation) bool {
+	method, _, _ := strings.Cut(op.request, " ")
+	return method == http.MethodPut || method == http.MethodPatch || updateName.MatchString(id)
+}
+
 func TestEveryNewUpdateFieldIsKept(t *testing.T) {
 	testenv.Convention(t)
 
-	updateName := regexp.MustCompile(`^(change|configure|set|update)[A-Z]`)
 	for id, op := range operations() {
-		method, _, _ := strings.Cut(op.request, " ")
-		isUpdate := method == http.MethodPut || method == http.MethodPatch || updateName.MatchString(id)
-		if isUpdate && updateRequests[id].body == nil {
+		if isUpdate(id, op) && updateRequests[id].body == nil {
 			t.Errorf("%s updates a record; add it to updateRequests", id)
 		}
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"net/http"
 
+	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
@@ -18,7 +19,7 @@ const (
 func policyRoutes(l Limits) []route {
 	return []route{
 		getRoute(l, contextPath, rbac.ListContexts, (*Server).getContext),
-		writeRoute(l, http.MethodPut, contextPath, rbac.ChangeContext, withBody((*Server).updateContext)),
+		writeRoute(l, http.MethodPut, contextPath, rbac.ChangeContext, withReplacement((*Server).updateContext, wireContextRecord)),
 		deleteRoute(l, contextPath, rbac.DeleteContext, (*Server).deleteContext),
 		writeRoute(l, http.MethodPost, contextPath+"/disable", rbac.DisableContext, setContextDisabled(true)),
 		writeRoute(l, http.MethodPost, contextPath+"/enable", rbac.EnableContext, setContextDisabled(false)),
@@ -61,6 +62,10 @@ func (s *Server) getPolicy(x *exchange) error {
 }
 
 func (s *Server) createPolicy(x *exchange, in *wire.CreatePolicyRequest) error {
+	if in.Revision != 0 {
+		return codec.InvalidField("revision", "applies only to an update")
+	}
+
 	spec, err := parsePolicySpec(in.Name, &in.PolicySpec)
 	if err != nil {
 		return err
@@ -113,7 +118,7 @@ func (s *Server) testPolicy(x *exchange, in *wire.PolicyTestRequest) error {
 func parsePolicySpec(name string, in *wire.PolicySpec) (policies.PolicySpec, error) {
 	spec := policies.PolicySpec{
 		Name: name, Description: in.Description, Expression: in.Expression, Message: in.Message, Contexts: in.Contexts,
-		Operations: in.Operations, Disabled: in.Enabled != nil && !*in.Enabled,
+		Operations: in.Operations, Disabled: in.Enabled != nil && !*in.Enabled, Revision: in.Revision,
 	}
 	var err error
 	spec.Enforcement, err = parseEnforcement("enforcement", in.Enforcement)
@@ -131,6 +136,6 @@ func wirePolicy(p *entity.Policy) wire.Policy {
 		Name: p.Name, Description: p.Description, Expression: p.Expression, Message: p.Message,
 		Enforcement: p.Enforcement.String(), Contexts: nonNil(p.Contexts), Operations: nonNil(p.Operations),
 		Enabled: p.Status == entity.Enabled, CreatedAt: formatUnixMilli(p.CreatedAt),
-		UpdatedAt: formatUnixMilli(p.UpdatedAt),
+		UpdatedAt: formatUnixMilli(p.UpdatedAt), Revision: p.Revision(),
 	}
 }

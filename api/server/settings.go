@@ -21,7 +21,7 @@ const (
 func settingsRoutes(l Limits) []route {
 	return []route{
 		getRoute(l, settingsPath, rbac.ReadSettings, (*Server).getSettings),
-		writeRoute(l, http.MethodPut, settingsPath, rbac.ChangeSettings, withBody((*Server).updateSettings)),
+		writeRoute(l, http.MethodPut, settingsPath, rbac.ChangeSettings, withReplacement((*Server).updateSettings, wireSettings)),
 		listRoute(l, approvalsPath, rbac.ListApprovals, (*Server).listApprovals),
 		getRoute(l, clusterPath+"/requests", rbac.ListClusterRequests, (*Server).listClusterRequests),
 		writeRoute(l, http.MethodPost, clusterPath+"/requests/reject", rbac.RejectClusterRequest,
@@ -74,7 +74,7 @@ func wireBudget(b *entity.Budget) *wire.Budget {
 }
 
 func parseBudget(b *wire.Budget) *entity.Budget {
-	if b == nil {
+	if b == nil || *b == (wire.Budget{}) {
 		return nil
 	}
 	return &entity.Budget{Records: uint64(b.Records), Bytes: uint64(b.Bytes), Seconds: b.Seconds}

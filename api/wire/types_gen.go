@@ -1995,6 +1995,8 @@ type Application struct {
 	CertificateKey string `json:"certificate_key_sha256,omitempty"`
 	// The ID of the user who created the application. Empty if the appliance created it.
 	CreatedBy string `json:"created_by"`
+	// Identifies the current content, for use in an update. The numbers have no order.
+	Revision uint32 `json:"revision,omitempty"`
 	// An RFC 3339 time.
 	CreatedAt string `json:"created_at"`
 	// Access tokens issued up to this time are rejected. An RFC 3339 time.
@@ -2037,7 +2039,8 @@ type Entitlement struct {
 // GrantBudget is used in Entitlement.Budget.
 //
 // The application's decryption budget in the context, over a sliding window. The default comes from the tenant's
-// settings. 0 means no limit.
+// settings. 0 means no limit. An empty object, or 0 in all members, removes the budget. An update that omits a
+// stored limit is rejected.
 type GrantBudget struct {
 	Records uint64 `json:"records,omitempty"`
 	Bytes   uint64 `json:"bytes,omitempty"`
@@ -3106,6 +3109,9 @@ type ChangeApplicationRequest struct {
 	// If omitted, the signing grants are unchanged.
 	SigningGrants         *[]SigningGrant `json:"signing_grants,omitzero"`
 	PreviousSigningGrants *[]SigningGrant `json:"previous_signing_grants,omitzero"`
+	// The revision that the update is based on. If the application has changed since, the request fails with a
+	// conflict. If 0 or omitted, the update replaces whatever is stored.
+	Revision uint32 `json:"revision,omitempty"`
 }
 
 // IssuedApplication is the response of POST /api/v1/applications, and is used by other operations.
@@ -3674,7 +3680,8 @@ type ContextVersion struct {
 
 // ChangeContextRequest is the request body of PUT /api/v1/contexts/{context}.
 //
-// An omitted algorithm or format stays unchanged; every other omitted member is cleared.
+// An omitted algorithm or format stays unchanged. Every other omitted member is reset, and the request is rejected
+// if that would weaken a stored protection. To remove a protection, send its empty value, such as {} for layers.
 type ChangeContextRequest struct {
 	// The context revision that the change is based on. A mismatch returns a conflict.
 	Revision    uint32 `json:"revision"`
@@ -3733,6 +3740,9 @@ type PolicySpec struct {
 	Operations []string `json:"operations,omitempty"`
 	// Whether the policy is enabled. The default is true.
 	Enabled *bool `json:"enabled,omitzero"`
+	// The revision that the update is based on. If the policy has changed since, the request fails with a conflict. If
+	// 0 or omitted, the update replaces whatever is stored.
+	Revision uint32 `json:"revision,omitempty"`
 }
 
 // CreatePolicyRequest is the request body of POST /api/v1/policies.
@@ -3764,6 +3774,8 @@ type Policy struct {
 	UpdatedAt string `json:"updated_at,omitempty"`
 	// Warnings about the change just made.
 	Warnings []string `json:"warnings,omitempty"`
+	// Identifies the current content, for use in an update. The numbers have no order.
+	Revision uint32 `json:"revision,omitempty"`
 }
 
 // PoliciesResponse is the response of GET /api/v1/policies and the response of GET /api/v1/policy-defaults.
@@ -5303,7 +5315,8 @@ type Settings struct {
 	// Digests of the names of recently deleted applications, contexts and keys. Present only in a response to
 	// cryptoserve apply, whose requests have the header Manifest-Apply. An update ignores it.
 	DeletedNames []string `json:"deleted_names,omitempty"`
-	// Limits what each application decrypts in each context; absent means no limit.
+	// Limits what each application decrypts in each context; absent means no limit. An update that omits a stored limit
+	// is rejected; an empty object removes the budget.
 	DecryptBudget *Budget        `json:"decrypt_budget,omitempty"`
 	Approvals     []ApprovalRule `json:"approvals"`
 	// The waiting period before a key version is destroyed, in days. 0 means 7.

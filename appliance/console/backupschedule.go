@@ -19,7 +19,7 @@ var initialSchedule = wire.BackupSchedule{
 }
 
 func scheduleFields(v *request, _ string) ([]field, error) {
-	s, err := v.api.BackupSchedule(v.ctx)
+	s, err := readEdited(v, v.api.BackupSchedule)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (f formValues) count(name string) (uint32, error) {
 }
 
 func setSchedule(v *request, _ string, f formValues) (outcome, error) {
-	s, err := v.api.BackupSchedule(v.ctx)
+	s, err := readEdited(v, v.api.BackupSchedule)
 	if err != nil {
 		return outcome{}, err
 	}

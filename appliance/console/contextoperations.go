@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
@@ -72,7 +73,7 @@ var contextOperations = []*operation{
 		name: "change-context", permission: rbac.ChangeContext, label: "Edit", title: "Edit context {}", returnURL: contextURL, button: "Save",
 		command: "cryptoserve context change {}", notice: "The context was saved.",
 		fields: func(v *request, name string) ([]field, error) {
-			c, err := v.api.Context(v.ctx, name)
+			c, err := editedContext(v, name)
 			if err != nil {
 				return nil, err
 			}
@@ -224,7 +225,7 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	c, err := v.api.Context(v.ctx, name)
+	c, err := editedContext(v, name)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -242,7 +243,7 @@ func changeContext(v *request, name string, f formValues) (outcome, error) {
 	}
 
 	in.Force = f.forced()
-	changed, err := v.api.ChangeContext(v.ctx, name, in)
+	changed, err := v.api.ChangeContext(client.WithBase(v.ctx, c.Context), name, in)
 
 	// The context's page shows the warnings that last.
 	news := slices.DeleteFunc(changed.Warnings, func(w string) bool { return slices.Contains(c.Warnings, w) })

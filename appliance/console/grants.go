@@ -104,8 +104,10 @@ var grantOperation = &operation{
 			choice{Value: "read", Label: "read secrets"}, choice{Value: "write", Label: "write secrets"})
 		return []field{name, may, {
 			Name: "max_keys", Label: "Key quota", Kind: numberField, Advanced: true,
-			Help: "The number of keys that the manage permission lets the application create. The default is " +
-				strconv.Itoa(grantspec.DefaultMaxKeys) + ".",
+			Help: "The number of keys that the manage permission lets the application create. " + keptQuotaHelp,
+		}, {
+			Name: "remove_budget", Label: "Remove the decryption budget", Kind: checkboxField, Advanced: true,
+			Help: "Otherwise an existing grant keeps its budget.",
 		}}, nil
 	},
 	run: func(v *request, id string, f formValues) (outcome, error) {
@@ -129,8 +131,17 @@ var grantOperation = &operation{
 		if err := g.Check(); err != nil {
 			return outcome{}, &fieldError{"may", "must fit the kind of grant: " + err.Error()}
 		}
-		return outcome{}, changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Put(list, g) }, g)
+		return outcome{}, regrant(v, id, g, f)
 	},
+}
+
+var keptQuotaHelp = "If empty, an existing grant keeps its quota, and a new one gets " + strconv.Itoa(grantspec.DefaultMaxKeys) + "."
+
+// regrant sets the permissions of a grant, and the limits that the form names.
+func regrant(v *request, id string, g grantspec.Spec, f formValues) error {
+	removed := f.checked("remove_budget")
+	named := grantspec.Limits{Records: removed, Bytes: removed, MaxKeys: f.text("max_keys") != ""}
+	return changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Regrant(list, g, named) }, g)
 }
 
 // grantName removes the spaces around a typed name, unless they end the path of an existing secret.
@@ -156,8 +167,7 @@ var signingGrantOperation = &operation{
 		"delete those. To sign, it also needs a grant with the encrypt permission."),
 	fields: func(v *request, _ string) ([]field, error) {
 		return []field{v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext), {
-			Name: "max_keys", Label: "Key quota", Kind: numberField, Required: true,
-			Value: strconv.Itoa(grantspec.DefaultMaxKeys), Help: "0 allows only certificates.",
+			Name: "max_keys", Label: "Key quota", Kind: numberField, Help: "0 allows only certificates. " + keptQuotaHelp,
 		}}, nil
 	},
 	run: func(v *request, id string, f formValues) (outcome, error) {
@@ -165,11 +175,15 @@ var signingGrantOperation = &operation{
 		if err != nil {
 			return outcome{}, err
 		}
+		if f.text("max_keys") == "" {
+			quota = grantspec.DefaultMaxKeys
+		}
+
 		g := grantspec.SigningSpec(f.text("context"), uint32(quota)) // #nosec G115 -- number checks the range
 		if err := g.Check(); err != nil {
 			return outcome{}, &fieldError{"context", "is not valid: " + err.Error()}
 		}
-		return outcome{}, changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Put(list, g) })
+		return outcome{}, regrant(v, id, g, f)
 	},
 }
 
@@ -188,7 +202,7 @@ var revokeGrantOperation = &operation{
 	},
 }
 
-// changeGrants applies edit to an application's grants. The API rejects the update if the grants were modified
+// changeGrants applies edit to an application's grants. The API rejects the update if the application was modified
 // concurrently. granted lists those that the user has named.
 func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec.Spec, granted ...grantspec.Spec) error {
 	a, err := v.api.Application(v.ctx, id)
@@ -208,6 +222,8 @@ func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec
 		grantspec.Confirm(grants, &a, granted, &me.User)
 	}
 
-	_, err = v.api.ChangeApplication(v.ctx, id, grantspec.Change(a.Team, a.Description, grantspec.Of(&a), grants))
+	req := grantspec.Change(a.Team, a.Description, grantspec.Of(&a), grants)
+	req.Revision = a.Revision
+	_, err = v.api.ChangeApplication(client.WithBase(v.ctx, a), id, req)
 	return err
 }

@@ -134,14 +134,22 @@ var policyOperations = []*operation{
 		name: "change-policy", permission: rbac.ChangePolicy, label: "Edit", title: "Edit policy {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
 		notice: "The policy was saved and applies on all nodes.",
 		fields: func(v *request, name string) ([]field, error) {
-			p, err := v.api.Policy(v.ctx, name)
+			p, err := editedPolicy(v, name)
 			return policyFields(v, &p), err
 		},
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			if why := unconfirmedDenials(v, name, f); why != nil {
 				return outcome{preview: why}, nil
 			}
-			p, err := v.api.ChangePolicy(v.ctx, name, policySpec(f))
+
+			stored, err := editedPolicy(v, name)
+			if err != nil {
+				return outcome{}, err
+			}
+
+			spec := policySpec(f)
+			spec.Revision = stored.Revision
+			p, err := v.api.ChangePolicy(v.ctx, name, spec)
 			return savedPolicy(&p), err
 		},
 	},

@@ -32,6 +32,8 @@ type request struct {
 	nodeNames  map[string]string
 	// masterKeys lists the master keys at most once per request, because the node visits every key version to do so.
 	masterKeys func() (wire.MasterKeys, error)
+	// edited is the record that the form of an operation edits. See readEdited.
+	edited any
 	// freeSlot stops counting the request against the limit on concurrent pages. buildPage sets it.
 	freeSlot func()
 	// showsOutage is set if the page reports that the node is sealed or has failed.

@@ -152,7 +152,7 @@ var secretOperations = []*operation{
 }
 
 func secretMetadataFields(v *request, name string) ([]field, error) {
-	m, err := secretMetadata(v, name)
+	m, err := editedSecret(v, name)
 	return []field{
 		{
 			Name: "labels", Label: "Labels", Kind: textareaField, Value: strings.Join(labelLines(m.Labels), "\n"),
@@ -167,11 +167,16 @@ func secretMetadataFields(v *request, name string) ([]field, error) {
 
 // changeSecretMetadata sends only the lines that changed, which preserves a label that has "=" in its name.
 func changeSecretMetadata(v *request, name string, f formValues) (outcome, error) {
-	m, err := secretMetadata(v, name)
+	m, err := editedSecret(v, name)
 	if err != nil {
 		return outcome{}, err
 	}
-	in := wire.ChangeSecretMetadataRequest{Path: m.Path, RequireCAS: new(f.checked("require_cas"))}
+
+	in := wire.ChangeSecretMetadataRequest{Path: m.Path}
+	if required := f.checked("require_cas"); required != m.RequireCAS {
+		in.RequireCAS = &required
+	}
+
 	before, kept := labelLines(m.Labels), map[string]bool{}
 	for line := range strings.Lines(f.Get("labels")) {
 		line = strings.TrimRight(line, "\r\n")

@@ -67,7 +67,7 @@ var settingsOperations = []*operation{{
 	name: "change-settings", permission: rbac.ChangeSettings, label: "Edit", title: "Edit limits and approvals", button: "Save", planName: "settings.change",
 	command: "cryptoserve settings set FILE", returnURL: func(string) string { return pageURL("settings") }, notice: "The settings were saved and apply on all nodes.",
 	fields: func(v *request, _ string) ([]field, error) {
-		s, err := v.api.Settings(v.ctx)
+		s, err := readEdited(v, v.api.Settings)
 		if err != nil {
 			return nil, err
 		}
@@ -137,7 +137,7 @@ func roleNames(roles []entity.Role) []string {
 }
 
 func changeSettings(v *request, _ string, f formValues) (outcome, error) {
-	s, err := v.api.Settings(v.ctx)
+	s, err := readEdited(v, v.api.Settings)
 	if err != nil {
 		return outcome{}, err
 	}

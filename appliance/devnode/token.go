@@ -100,7 +100,9 @@ func tokenApplicationSpec(records usecase.TenantView) applications.ApplicationSp
 
 // resetGrants grants what was created since an earlier start, whatever has changed the application meanwhile.
 func resetGrants(ctx context.Context, owner *client.Client, app *entity.Application, spec *applications.ApplicationSpec) error {
-	prefixes := []wire.PrefixGrant{{Pattern: "*", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: maxKeys}}
+	prefixes := []wire.PrefixGrant{
+		{Pattern: "*", Encrypt: true, Decrypt: true, Manage: true, MaxKeys: maxKeys, Budget: &wire.GrantBudget{}},
+	}
 	secrets := []wire.SecretGrant{}
 	for _, g := range spec.SecretGrants {
 		secrets = append(secrets, wire.SecretGrant(g))

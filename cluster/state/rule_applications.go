@@ -115,6 +115,9 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 	if c.TeamBefore != nil && *c.TeamBefore != a.Team {
 		return rejection(fault.Conflict, "the application's team was changed concurrently; read the application again and retry")
 	}
+	if c.DescriptionBefore != nil && *c.DescriptionBefore != a.Description {
+		return rejection(fault.Conflict, "the application's description was changed concurrently; read the application again and retry")
+	}
 
 	if out := checkGrants(txn, c.Tenant, c.Grants); out.Refused != 0 {
 		return out

@@ -63,6 +63,8 @@ func putPolicy(txn *memdb.Txn, c command.PutPolicy) command.Outcome {
 		return rejection(fault.Conflict, "a policy with this name exists already")
 	case !c.Create && before == nil:
 		return rejection(fault.NotFound, "the policy does not exist")
+	case c.Replaces != 0 && before != nil && c.Replaces != before.Revision():
+		return rejection(fault.Conflict, "the policy was modified concurrently; read it again and retry")
 	case c.Create && countKeys(txn, tablePolicies, indexID, "", p.Tenant) >= maxPolicies:
 		return rejection(fault.Conflict, "the tenant has as many policies as it can have")
 	}

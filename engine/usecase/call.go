@@ -40,6 +40,8 @@ type Call struct {
 	// Recheck is set if the request was routed with cluster settings that may be out of date. It returns an error if they
 	// turn out to be. caughtUp means that the node's state is current even if it has no read lease.
 	Recheck func(caughtUp bool) error
+	// CheckReplacement is set if the request may omit members of the record that it replaces. See Replacing.
+	CheckReplacement func(stored, result any) error
 	// lease is the expiry time of the node's read lease. It is loaded before the records that authorize the call, and
 	// checked before the call succeeds. It is 0 if no lease has been loaded. See fence.go.
 	lease int64
@@ -71,6 +73,15 @@ func (c *Call) Tenant() string {
 		return ""
 	}
 	return c.Subject.Tenant
+}
+
+// Replacing returns an error if the request weakens a stored record by an omission. Both arguments point to records. The
+// command must fail if the stored record changes before it is applied.
+func (c *Call) Replacing(stored, result any) error {
+	if c.CheckReplacement == nil {
+		return nil
+	}
+	return c.CheckReplacement(stored, result)
 }
 
 // Caller returns the parties whose resource quotas are charged for the call.

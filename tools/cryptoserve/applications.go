@@ -89,7 +89,10 @@ environment identify the application and cannot be changed. To change its grants
 					return p, err
 				}
 				resetUnsetFlags(cmd, func() { team, description = p.Team, p.Description })
-				return c.ChangeApplication(ctx, id, grantspec.Change(team, description, grantspec.Of(&p), grantspec.Of(&p)))
+
+				req := grantspec.Change(team, description, grantspec.Of(&p), grantspec.Of(&p))
+				req.Revision = p.Revision
+				return c.ChangeApplication(ctx, id, req)
 			}
 			return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, update), args[0]), a.applicationView)
 		},

@@ -178,6 +178,10 @@ func readLayers(name string) (*wire.Layers, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseLayers(name, text)
+}
+
+func parseLayers(name string, text []byte) (*wire.Layers, error) {
 	var layers wire.Layers
 	if err := userfile.JSON(text, &layers); err != nil {
 		return nil, &hintError{
@@ -252,14 +256,21 @@ modified concurrently, nothing is changed and the exit code is 5.
 A flag of the algorithm policy also turns enforcement on if its mode is none, unless you
 give --enforcement.
 
+A --layers file replaces the classification. To remove a stored value, it must state the
+empty one, such as "pci": false. A file with {} removes the classification.
+
 Changing the algorithm or format creates a new key version. Existing ciphertexts can still
 be decrypted. If the key serves lookups, such a change needs --force.`,
 		Example: `  cryptoserve context change invoices --rotation-days 90
   cryptoserve context change invoices --layers invoices.json --enforcement enforce`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var layers *wire.Layers
+			var layersText []byte
 			if o.layersFile != "" {
-				if layers, err = readLayers(o.layersFile); err != nil {
+				if layersText, err = readFile("layers", o.layersFile, layersFileBytes); err != nil {
+					return err
+				}
+				if layers, err = parseLayers(o.layersFile, layersText); err != nil {
 					return err
 				}
 			}
@@ -280,11 +291,14 @@ be decrypted. If the key serves lookups, such a change needs --force.`,
 				})
 				o.AlgorithmPolicy, o.RotationDays, o.Layers = &o.policy, &o.rotationDays, now.Layers
 				if layers != nil {
+					if err := checkOmissions(layersText, "layers", now); err != nil {
+						return now, err
+					}
 					o.Layers = layers
 				}
 
 				o.Force = force
-				changed, err := c.ChangeContext(ctx, args[0], o.ChangeContextRequest)
+				changed, err := c.ChangeContext(client.WithBase(ctx, now.Context), args[0], o.ChangeContextRequest)
 				a.warn(changed.Warnings)
 				return changed, err
 			}, contextView)

@@ -70,7 +70,10 @@ func (a *app) changeGrants(
 			}
 			grantspec.Confirm(grants, &p, granted, &me.User)
 		}
-		return c.ChangeApplication(ctx, id, grantspec.Change(p.Team, p.Description, grantspec.Of(&p), grants))
+
+		req := grantspec.Change(p.Team, p.Description, grantspec.Of(&p), grants)
+		req.Revision = p.Revision
+		return c.ChangeApplication(client.WithBase(ctx, p), id, req)
 	}
 	return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, change), named), a.applicationView)
 }
@@ -83,8 +86,9 @@ func (a *app) appGrantCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "grant APPLICATION [CONTEXT...]", Short: "Grant an application access to contexts or secrets",
 		Long: `Allow an application to encrypt and decrypt in each context. If you name permissions with
-flags, it gets only those. Without --add, the grant replaces any existing grant with the
-same name, including its budget.
+flags, it gets only those. Without --add, they replace the permissions of an existing grant
+with the same name. That grant keeps its budget and key limit unless a flag changes them;
+--budget-seconds 0 removes the budget.
 
 Instead of CONTEXT, administrators can specify:
 
@@ -114,11 +118,12 @@ Only administrators can use --manage-signing, --compromised or the budget flags.
 			if budget.Seconds != 0 {
 				g.Budget = &budget
 			}
+
 			added, err := namedGrants(cmd, g, args[1:], signing, add)
 			if err != nil {
 				return err
 			}
-			return a.changeGrants(cmd, args[0], putGrants(added, add), added...)
+			return a.changeGrants(cmd, args[0], putGrants(added, add, namedLimits(cmd, budget)), added...)
 		},
 	}
 	flags := cmd.Flags()
@@ -133,7 +138,7 @@ Only administrators can use --manage-signing, --compromised or the budget flags.
 	flags.BoolVar(&g.Write, "write", false, "allow writing, deleting and destroying secrets")
 	flags.Uint64Var(&budget.Records, "budget-records", 0, "decrypt at most `n` records per budget window")
 	flags.Uint64Var(&budget.Bytes, "budget-bytes", 0, "decrypt at most `n` bytes per budget window")
-	flags.Uint32Var(&budget.Seconds, "budget-seconds", 0, "length of the budget window in `seconds`")
+	flags.Uint32Var(&budget.Seconds, "budget-seconds", 0, "length of the budget window in `seconds`; 0 removes the budget")
 	return cmd
 }
 
@@ -184,9 +189,21 @@ func namedGrant(g grantspec.Spec, name string, add bool) grantspec.Spec {
 	return g
 }
 
-// putGrants returns an edit that replaces the grants with the same names, or extends them if add is set.
-func putGrants(grants []grantspec.Spec, add bool) func([]grantspec.Spec) ([]grantspec.Spec, error) {
-	put := grantspec.Put
+// namedLimits returns the limits that the flags of 'app grant' set or remove.
+func namedLimits(cmd *cobra.Command, budget wire.GrantBudget) grantspec.Limits {
+	changed := cmd.Flags().Changed
+	removed := changed("budget-seconds") && budget.Seconds == 0
+
+	return grantspec.Limits{
+		Records: removed || changed("budget-records"), Bytes: removed || changed("budget-bytes"), MaxKeys: changed("max-keys"),
+	}
+}
+
+// putGrants returns an edit that replaces the permissions of the grants with the same names, or extends them if add is set.
+func putGrants(grants []grantspec.Spec, add bool, named grantspec.Limits) func([]grantspec.Spec) ([]grantspec.Spec, error) {
+	put := func(list []grantspec.Spec, g grantspec.Spec) []grantspec.Spec {
+		return grantspec.Regrant(list, g, named)
+	}
 	if add {
 		put = grantspec.Add
 	}
@@ -199,7 +216,8 @@ func putGrants(grants []grantspec.Spec, add bool) func([]grantspec.Spec) ([]gran
 }
 
 func checkGrant(cmd *cobra.Command, g grantspec.Spec) error {
-	if add, _ := cmd.Flags().GetBool("add"); add && (g.Budget != nil || cmd.Flags().Changed("max-keys")) {
+	namesLimit := namedLimits(cmd, wire.GrantBudget{}) != grantspec.Limits{}
+	if add, _ := cmd.Flags().GetBool("add"); add && namesLimit {
 		return commandUsageError(cmd, "--add keeps existing limits; omit it to set a budget or --max-keys")
 	}
 	if err := g.Check(); err != nil {

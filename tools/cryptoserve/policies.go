@@ -116,7 +116,7 @@ func (o *policyOptions) applyTo(cmd *cobra.Command, p *wire.Policy) wire.PolicyS
 	resetUnsetFlags(cmd, func() {
 		o.PolicySpec = wire.PolicySpec{
 			Description: p.Description, Expression: p.Expression, Message: p.Message, Enforcement: p.Enforcement,
-			Contexts: p.Contexts, Operations: p.Operations,
+			Contexts: p.Contexts, Operations: p.Operations, Revision: p.Revision,
 		}
 		o.disabled = !p.Enabled
 	})
@@ -192,7 +192,8 @@ func (a *app) policyChangeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "change NAME", Short: "Update a policy",
 		Long: `Update the settings given by flags and leave the others unchanged. Use --disabled=false to
-enable a disabled policy.`,
+enable a disabled policy. If the policy was modified concurrently, nothing is changed and
+the exit code is 5.`,
 		Example: `  cryptoserve policy change strong --enforcement warn
   cryptoserve policy change strong --disabled`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -78,7 +79,9 @@ func (a *app) settingsSetCommand() *cobra.Command {
 		Use: "set [FILE]", Short: "Replace the tenant's settings",
 		Long: `Replace the tenant's limits and approval rules with the JSON in FILE or standard input.
 Start from the output of 'cryptoserve settings show --output json'. The request is
-rejected if the input's revision is out of date because the settings have changed since.`,
+rejected if the input's revision is out of date because the settings have changed since,
+or if it omits a setting that would then be weaker. To remove a limit, state its empty
+value, such as "decrypt_budget": {}.`,
 		Example: "  cryptoserve settings set settings.json --reason 'two approvers from now on'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := a.input(cmd.Context(), args)
@@ -92,7 +95,22 @@ rejected if the input's revision is out of date because the settings have change
 					hint: "start from the output of 'cryptoserve settings show --output json'",
 				}
 			}
-			return callWithApproval(cmd.Context(), a, withArg((*client.Client).ChangeSettings, req), settingsView)
+			if req.Approvals == nil {
+				req.Approvals = []wire.ApprovalRule{} // the API requires the list
+			}
+
+			return callWithApproval(cmd.Context(), a, func(c *client.Client, ctx context.Context) (none client.Changed[wire.Settings], _ error) {
+				stored, err := c.Settings(ctx)
+				if err != nil {
+					return none, err
+				}
+				if stored.Revision == req.Revision { // otherwise the server reports a conflict
+					if err := checkOmissions(text, "", stored); err != nil {
+						return none, err
+					}
+				}
+				return c.ChangeSettings(client.WithBase(ctx, stored), req)
+			}, settingsView)
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` stating the reason, shown to approvers")

@@ -17,6 +17,8 @@ type ChangeApplication struct {
 	PatternsBefore *entity.PatternGrants `cbor:"8,keyasint,omitempty"`
 	// TeamBefore, if not nil, must equal the current team.
 	TeamBefore *string `cbor:"9,keyasint,omitempty" since:"5"`
+	// DescriptionBefore, if not nil, must equal the current description.
+	DescriptionBefore *string `cbor:"20,keyasint,omitempty" since:"9"`
 }
 
 // GuardedApplication wraps a command that an application issued, as Guarded does for a user. The inner command is

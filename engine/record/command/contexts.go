@@ -9,6 +9,8 @@ import (
 type PutPolicy struct {
 	Policy entity.Policy `cbor:"1,keyasint"`
 	Create bool          `cbor:"2,keyasint,omitempty"`
+	// Replaces, if not 0, must equal the revision of the stored policy.
+	Replaces uint32 `cbor:"3,keyasint,omitempty" since:"9"`
 }
 
 // DeletePolicy deletes a policy.

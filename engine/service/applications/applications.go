@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -274,6 +275,22 @@ type ApplicationChange struct {
 	PrefixGrants, PrefixGrantsBefore   *[]entity.PrefixGrant
 	SecretGrants, SecretGrantsBefore   *[]entity.SecretGrant
 	SigningGrants, SigningGrantsBefore *[]entity.SigningGrant
+	// IsCurrent, if set, reports whether the change is based on the stored application.
+	IsCurrent func(*entity.Application) bool
+}
+
+// checkBase returns an error if the change is based on an outdated application, or weakens it by an omission.
+func (change *ApplicationChange) checkBase(c *usecase.Call, stored, next *entity.Application) error {
+	if change.IsCurrent != nil && !change.IsCurrent(stored) {
+		return fault.New(fault.Conflict, "engine.application", "the application was modified concurrently; read it again and retry")
+	}
+
+	sameBudget := func(a, b entity.Grant) bool { return a.Context == b.Context && reflect.DeepEqual(a.Budget, b.Budget) }
+	err := c.Replacing(stored, next)
+	if err != nil && !slices.EqualFunc(change.Before, stored.Grants, sameBudget) {
+		return errGrantsChanged // the caller may not have seen the protection
+	}
+	return err
 }
 
 // withLists returns p with each of its lists replaced by the corresponding argument, unless that argument is nil.
@@ -316,8 +333,12 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 		next.Team, next.Description, next.Grants = change.Team, change.Description, change.Grants
 		cmd := command.ChangeApplication{
 			Tenant: app.Tenant, Application: app.ID, Team: next.Team, Description: next.Description, Grants: next.Grants,
-			Before: change.Before,
+			Before: change.Before, TeamBefore: &app.Team,
 		}
+		if s.store.View().Cluster().Since9() {
+			cmd.DescriptionBefore = &app.Description
+		}
+
 		current := app.PatternGrants()
 		patterns := withLists(current, change.PrefixGrants, change.SecretGrants, change.SigningGrants)
 		if !withLists(current, change.PrefixGrantsBefore, change.SecretGrantsBefore, change.SigningGrantsBefore).Equal(current) {
@@ -330,6 +351,10 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 			cmd.Patterns, cmd.PatternsBefore = &patterns, &current
 			next.SetPatternGrants(patterns)
 		}
+		if err := change.checkBase(c, app, &next); err != nil {
+			return nil, err
+		}
+
 		if user == nil || user.Administers() {
 			return cmd, nil
 		}
@@ -339,7 +364,6 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 		}
 
 		// The check below must still hold when the command is applied.
-		cmd.TeamBefore = &app.Team
 		cmd.PatternsBefore = &current
 		return cmd, checkPolicyInputs(s.store.View().Tenant(app.Tenant), user, app, &next)
 	})

@@ -132,6 +132,9 @@ func (s *Service) ChangeContext(ctx context.Context, c *usecase.Call, name strin
 		if err := s.applyContextSpec(&next, &in.ContextSpec); err != nil {
 			return nil, err
 		}
+		if err := c.Replacing(before, &next); err != nil {
+			return nil, err
+		}
 		if err := s.checkContext(&next); err != nil {
 			return nil, err
 		}

@@ -31,6 +31,7 @@ type PolicySpec struct {
 	Contexts    []string // empty means all
 	Operations  []string // action names, or "protect" or "process"; empty means all
 	Disabled    bool
+	Revision    uint32 // the revision that an update is based on, or 0 for any
 }
 
 // PolicyInfo is a created or updated policy, with warnings for its author.
@@ -39,7 +40,10 @@ type PolicyInfo struct {
 	Warnings []string
 }
 
-var errNoPolicy = fault.New(fault.NotFound, "engine.policy", "policy not found")
+var (
+	errNoPolicy      = fault.New(fault.NotFound, "engine.policy", "policy not found")
+	errPolicyChanged = fault.New(fault.Conflict, "engine.policy", "the policy was modified concurrently; read it again and retry")
+)
 
 // DefaultPolicies returns the suggested policies for a new tenant, from package rules.
 func DefaultPolicies() []PolicySpec {
@@ -115,10 +119,23 @@ func (s *Service) ChangePolicy(ctx context.Context, c *usecase.Call, spec Policy
 		if err != nil {
 			return nil, err
 		}
+
+		// A repeated request changes nothing, so it needs no current revision.
+		current := before.Revision()
+		outdated := spec.Revision != 0 && spec.Revision != current
+		if outdated && p.Revision() != current {
+			return nil, errPolicyChanged
+		}
+
 		p.CreatedAt = before.CreatedAt
 		warnings := slices.Concat(relaxationWarnings(before, p), rules.Warnings(p.Expression), s.trafficWarnings(ctx, c, p))
 		info = PolicyInfo{Record: p, Warnings: warnings}
-		return command.PutPolicy{Policy: *p}, nil
+
+		cmd := command.PutPolicy{Policy: *p}
+		if s.store.View().Cluster().Since9() {
+			cmd.Replaces = current
+		}
+		return cmd, nil
 	})
 	if err != nil {
 		return PolicyInfo{}, err

@@ -64,6 +64,12 @@ func (s *Service) ChangeSettings(
 		if slices.Contains(omitted, OmittedTransitFormat) {
 			next.ForbidTransitFormat = current.ForbidTransitFormat
 		}
+		if next.Revision == current.Revision { // otherwise the command fails with a conflict
+			if err := c.Replacing(current, &next); err != nil {
+				return nil, err
+			}
+		}
+
 		next.Revision++
 		return command.ChangeSettings{Tenant: c.Subject.Tenant, Settings: next}, nil
 	})

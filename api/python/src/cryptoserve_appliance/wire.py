@@ -1185,6 +1185,7 @@ class Application(TypedDict):
     kept_here: bool
     certificate_key_sha256: NotRequired[str]
     created_by: str
+    revision: NotRequired[int]
     created_at: str
     tokens_revoked_at: NotRequired[str]
     overlap_ends_at: NotRequired[str]
@@ -1837,6 +1838,7 @@ class ChangeApplicationRequest(TypedDict):
     previous_secret_grants: NotRequired[list[SecretGrant]]
     signing_grants: NotRequired[list[SigningGrant]]
     previous_signing_grants: NotRequired[list[SigningGrant]]
+    revision: NotRequired[int]
 
 
 class IssuedApplication(TypedDict):
@@ -2331,6 +2333,7 @@ class PolicySpec(TypedDict):
     contexts: NotRequired[list[str]]
     operations: NotRequired[list[str]]
     enabled: NotRequired[bool]
+    revision: NotRequired[int]
 
 
 class CreatePolicyRequest(TypedDict):
@@ -2342,6 +2345,7 @@ class CreatePolicyRequest(TypedDict):
     contexts: NotRequired[list[str]]
     operations: NotRequired[list[str]]
     enabled: NotRequired[bool]
+    revision: NotRequired[int]
 
 
 class Policy(TypedDict):
@@ -2356,6 +2360,7 @@ class Policy(TypedDict):
     created_at: NotRequired[str]
     updated_at: NotRequired[str]
     warnings: NotRequired[list[str]]
+    revision: NotRequired[int]
 
 
 class PoliciesResponse(TypedDict):
