@@ -13134,6 +13134,11 @@ components:
         roles: { type: array, items: { type: string, maxLength: 64 } }
         status: { type: string, x-extensible-enum: [active, disabled] }
         has_password: { type: boolean }
+        initial_password:
+          type: boolean
+          description: >-
+            Set while the user has a password that setup generated or another user set. Until the user changes it, they
+            cannot request or approve anything under dual control, or add a passkey.
         passkeys: { type: integer, minimum: 1, description: The number of registered passkeys. Absent if there are none. }
         issuer: { type: string, description: The issuer of the user's identity provider; empty for local users. }
         created_at: { type: string, format: date-time }

@@ -212,6 +212,10 @@ func (n *node) provisionFirstNode(
 	if n.peers.Standalone() {
 		return record, nil
 	}
+
+	if len(record.Owners) > 1 { // the operator who runs setup sees the code, so it stands for no owner's consent
+		first = ""
+	}
 	invitation, code, err := n.engine.Membership.InviteFirst(ctx, n.engine.Admission.ApplianceCall("first-run", ""), first)
 	if err != nil {
 		return record, err

@@ -53,7 +53,8 @@ func accountRoutes(l Limits) []route {
 func wireUser(u *entity.User) wire.User {
 	out := wire.User{
 		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: toStrings(u.Roles),
-		Status: u.Status.String(), HasPassword: u.Password != "", Passkeys: len(u.Passkeys), Issuer: u.Issuer,
+		Status: u.Status.String(), HasPassword: u.Password != "", InitialPassword: u.InitialPassword,
+		Passkeys: len(u.Passkeys), Issuer: u.Issuer,
 		CreatedAt: formatUnixMilli(u.CreatedAt), Service: u.Service, Departed: u.Departed,
 	}
 	return out

@@ -3279,6 +3279,9 @@ type User struct {
 	// One of: active, disabled.
 	Status      string `json:"status"`
 	HasPassword bool   `json:"has_password"`
+	// Set while the user has a password that setup generated or another user set. Until the user changes it, they
+	// cannot request or approve anything under dual control, or add a passkey.
+	InitialPassword bool `json:"initial_password,omitempty"`
 	// The number of registered passkeys. Absent if there are none.
 	Passkeys int `json:"passkeys,omitzero"`
 	// The issuer of the user's identity provider; empty for local users.

@@ -26,7 +26,7 @@ func accountPage(v *request) (*page, error) {
 		return nil, err
 	}
 	return &page{
-		Title: "Account", Buttons: v.buttons("", "change-password", "approve-sign-in"),
+		Title: "Account", Alert: v.initialPasswordAlert(), Buttons: v.buttons("", changePassword, "approve-sign-in"),
 		Sections: slices.Concat([]section{{Facts: []fact{
 			{"Name", text(v.user.User.Name)}, {"Tenant", text(v.user.Tenant)}, {"Roles", listCell(v.user.User.Roles, "none")},
 		}}}, passkeys, []section{
@@ -37,13 +37,40 @@ func accountPage(v *request) (*page, error) {
 
 func accountURL(string) string { return pageURL("account") }
 
+const changePassword = "change-password"
+
+func changePasswordLink() link {
+	return link{Text: "Change password", URL: (&operation{name: changePassword}).url("")}
+}
+
+// initialPasswordAlert asks a user who has an initial password to replace it. It returns nil for other users.
+func (v *request) initialPasswordAlert() *alert {
+	if !v.user.User.InitialPassword {
+		return nil
+	}
+
+	return &alert{Level: "warn", Buttons: []link{changePasswordLink()}, Lines: []string{
+		"Someone else has seen your password. Until you choose your own, you cannot request or approve anything under " +
+			"dual control, or add a passkey.",
+	}}
+}
+
+// passwordRedirect returns the page at which a user changes their password, or "" if the request is for that page.
+func (v *request) passwordRedirect() string {
+	page := changePasswordLink().URL
+	if v.r.URL.Path == page {
+		return ""
+	}
+	return page
+}
+
 // decideSignIn names the operation that is the second step of approving a device login. Its page shows which client
 // requested the login.
 const decideSignIn = "decide-sign-in"
 
 var accountOperations = []*operation{
 	{
-		name: "change-password", permission: rbac.ChangePassword, label: "Change password", title: "Change your password", returnURL: accountURL,
+		name: changePassword, permission: rbac.ChangePassword, label: "Change password", title: "Change your password", returnURL: accountURL,
 		command: "cryptoserve passwd", notice: "Your password was changed and your other sessions were revoked. " +
 			"Remove any passkeys below that you do not recognize.",
 		fields: func(*request, string) ([]field, error) {

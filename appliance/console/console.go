@@ -290,7 +290,7 @@ func (c *Console) renderError(v *request, err error) {
 // errorAlert describes an API error for the user. It suggests asking for another role only if the user lacks the
 // permission that the page requires. The API's messages for other denials already explain what to do.
 func (v *request) errorAlert(apiErr *client.Error) *alert {
-	var runbooks []link
+	var buttons []link
 	lines := []string{sentence(apiErr.Detail)}
 	if apiErr.Detail == "" {
 		lines[0] = sentence(apiErr.Title)
@@ -302,13 +302,15 @@ func (v *request) errorAlert(apiErr *client.Error) *alert {
 	case apiErr.Status == http.StatusForbidden && v.permission != "" && !v.can(v.permission):
 		lines = append(lines, "Your permissions are listed on the Account page. Ask a tenant owner if you need "+
 			"another role.")
+	case apiErr.Status == http.StatusForbidden && v.user != nil && v.user.User.InitialPassword:
+		buttons = []link{changePasswordLink()}
 	case apiErr.Retryable && apiErr.State == wire.StateFailed:
 		outage := v.outageDetails()
-		lines, runbooks = append(lines, outage.Lines...), outage.Buttons
+		lines, buttons = append(lines, outage.Lines...), outage.Buttons
 	case apiErr.Retryable:
 		lines = append(lines, "This error is temporary. Try again in a moment.")
 	}
-	return &alert{Level: "bad", Lines: append(lines, "Request ID: "+apiErr.RequestID), Buttons: runbooks}
+	return &alert{Level: "bad", Lines: append(lines, "Request ID: "+apiErr.RequestID), Buttons: buttons}
 }
 
 func (c *Console) renderMessage(v *request, status int, lines ...string) {

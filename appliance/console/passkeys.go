@@ -97,6 +97,9 @@ func (v *request) passkeyRedirect() string {
 	case "show":
 		return confirmPath + next
 	case "add":
+		if v.user.User.InitialPassword {
+			return v.passwordRedirect()
+		}
 		return addPasskeyPath + next
 	default:
 		return ""
@@ -155,6 +158,10 @@ func addPasskeyForm(v *request, next string, submitted *formValues, why *alert) 
 	back := pageURL("account")
 	if v.user.PasskeyNeeded != "" {
 		p.Lead, back = "Your role requires a passkey. Add one to continue.", ""
+	}
+	if v.user.User.InitialPassword {
+		p.Alert = v.initialPasswordAlert()
+		return p, nil
 	}
 	if !v.isPasskeyOrigin(v.user.PasskeyAddress) {
 		p.Sections = passkeyOriginSections(v, addPasskeyPath)

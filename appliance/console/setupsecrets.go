@@ -40,7 +40,10 @@ func (s *setupWizard) secretsForm(b *setupSession, why *alert) *page {
 		}
 	}
 	r := b.provisioned
-	passwords := section{Title: "Initial passwords", Text: []string{"Each owner signs in with their initial password and then changes it."}}
+	passwords := section{Title: "Initial passwords", Text: []string{
+		"Each owner signs in with their initial password and then changes it. Until then, they cannot request or approve " +
+			"anything under dual control.",
+	}}
 	for _, o := range r.Owners {
 		passwords.Facts = append(passwords.Facts, fact{o.Name, mono(o.Password)})
 	}
@@ -156,8 +159,8 @@ func (s *setupWizard) recordPage(v *request, b *setupSession) (*page, error) {
 		p.Sections = append(p.Sections, section{Title: "Add the next node", Text: []string{
 			"Start the next node and open its address in a browser. Select “Join an existing cluster” and enter " +
 				"the invitation.",
-			"The new node displays a fingerprint. Another owner verifies it on the Nodes page of this console and " +
-				"approves the request.",
+			"The new node displays a fingerprint. An owner verifies it on the Nodes page of this console and " +
+				"approves the request. If there are several owners, two must approve it, after changing their passwords.",
 		}})
 	}
 	p.Sections = append(p.Sections, section{

@@ -259,6 +259,8 @@ func afterUserReplaced(txn *memdb.Txn, old, next *entity.User) {
 		revokeAllPending(txn, old)
 	}
 
+	dropInitialRequests(txn, old, next)
+
 	credentialsChanged := next.Password != old.Password || next.Contained != old.Contained
 	// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
 	disabledWithoutUndo := next.Status != entity.Enabled && !next.Stamps.RolledBack

@@ -64,8 +64,7 @@ func (p *planner) keepApproverCredentials(current, next, backup *entity.User) {
 	}
 
 	kept := *next
-	kept.Password = current.Password
-	kept.PasswordBy = current.PasswordBy
+	kept.CopyPassword(current)
 	kept.Rekeyed = current.Rekeyed
 	kept.OwnSince = current.OwnSince
 	kept.Passkeys = slices.DeleteFunc(slices.Clone(next.Passkeys), func(k entity.Passkey) bool {

@@ -65,8 +65,7 @@ func (p *planner) removeRevokedLogins(u *entity.User, deletedIn *View, known fun
 		return ""
 	}
 
-	u.Password = ""
-	u.PasswordBy = ""
+	u.RemovePassword()
 	u.Rekeyed = p.now
 	return "; its password may have been revoked or replaced, so reset it"
 }
@@ -127,8 +126,7 @@ func keepOfUser(next, current *entity.User) {
 
 func takeUser(p *planner, current, next, backup *entity.User) bool {
 	if p.rekeyOrder(next.Tenant, next.ID, current.Rekeyed, backup.Rekeyed) != backupNewer {
-		next.Password = current.Password
-		next.PasswordBy = current.PasswordBy
+		next.CopyPassword(current)
 		next.Rekeyed = current.Rekeyed
 	}
 	if next.Rekeyed != backup.Rekeyed { // the backup's value describes another password
@@ -166,14 +164,12 @@ func mergeUser(p *planner, current, backup *entity.User, o order) {
 	if o.lostChanges() {
 		switch rekeyed := p.rekeyOrder(current.Tenant, current.ID, current.Rekeyed, backup.Rekeyed); {
 		case rekeyed == backupNewer:
-			next.Password = backup.Password
-			next.PasswordBy = backup.PasswordBy
+			next.CopyPassword(backup)
 			next.Rekeyed = backup.Rekeyed
 			next.OwnSince = backup.OwnSince
 		case rekeyed != diverged || current.Password == backup.Password:
 		case backup.Password == "" && !backup.Rekeyed.IsZero(): // the current one may have been set with the revoked one
-			next.Password = ""
-			next.PasswordBy = ""
+			next.RemovePassword()
 			next.Rekeyed = p.now
 			next.OwnSince = nil
 		default:

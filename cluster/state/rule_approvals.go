@@ -42,6 +42,8 @@ func requestApproval(txn *memdb.Txn, c command.RequestApproval) command.Outcome 
 		return rejection(fault.Malformed, "the request for approval is not valid")
 	case !requesterUnchanged(txn, &a):
 		return requesterPermissionsChanged
+	case holderUnknown(txn, a.Requester):
+		return initialPasswordUsed
 	case int(a.Required) != approversFor(txn, tenant, act) || a.Required == 0:
 		return rejection(fault.Conflict, "the number of approvers was changed in between")
 	case first[entity.Approval](txn, tableApprovals, indexID, a.Tenant, a.ID) != nil:
@@ -125,6 +127,8 @@ func decideApproval(txn *memdb.Txn, c command.DecideApproval) command.Outcome {
 	case d.Approve && (recentlyRecovered(txn, d.User, d.At) || recentlyRecovered(txn, a.Requester, d.At)):
 		return rejection(fault.Forbidden, "access was recovered for the approver, or for the one who wants the act, less than a week ago: "+
 			"until then they do not count as two people")
+	case d.Approve && (voter.HolderUnknown() || holderUnknown(txn, a.Requester)):
+		return initialPasswordUsed
 	}
 
 	next := *a

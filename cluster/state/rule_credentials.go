@@ -70,8 +70,7 @@ func dropFrom(table string) func(*revocation, *credential.Credential) {
 
 func revokeUserPassword(r *revocation, c *credential.Credential) {
 	replace(r.txn, tableUsers, userOf(r.txn, c.Tenant, c.User), func(n *entity.User) {
-		n.Password = ""
-		n.PasswordBy = ""
+		n.RemovePassword()
 	})
 }
 

@@ -7,8 +7,8 @@ import (
 	"cryptoserve/engine/record/entity"
 )
 
-// dropEarlierRequests withdraws the pending requests of new approvers, and of the service users that they control.
-// Another user may have held the account when it made them, so they must not count as an approver's consent.
+// dropEarlierRequests withdraws the pending requests of some users, such as new approvers, and of the service users that
+// they control. Another user may have held the account when it made them, so they must not count as its owner's consent.
 func dropEarlierRequests(txn *memdb.Txn, added []string) {
 	stale := func(id string) bool {
 		if id == "" {

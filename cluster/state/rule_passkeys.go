@@ -22,6 +22,8 @@ func addPasskey(txn *memdb.Txn, c command.AddPasskey) command.Outcome {
 		return userNotFound
 	case u.Service:
 		return notInteractive
+	case u.InitialPassword:
+		return initialPasswordUsed
 	case !k.Valid() || len(k.Answers) > 0:
 		return rejection(fault.Malformed, "the passkey is not valid")
 	case u.PasskeyOf(k.Credential) != nil || u.Passkey(k.ID) != nil:

@@ -58,6 +58,7 @@ func changeApprovers(txn *memdb.Txn, c command.ChangeApprovers) command.Outcome 
 	added := slices.DeleteFunc(slices.Clone(c.Change.Add), cluster.Approvers.Has)
 	dropEarlierRequests(txn, added)
 	distrustEarlierCredentials(txn, added)
+	acceptHolders(txn, added)
 
 	return replace(txn, tableCluster, clusterRecord(txn), func(n *entity.Cluster) { n.Approvers = next })
 }

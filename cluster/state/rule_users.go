@@ -218,12 +218,14 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 		next.OwnSince = &previous
 	}
 
-	if c.By != "" && since9(txn) {
+	next.InitialPassword = c.By != "" && since9(txn)
+	if next.InitialPassword {
 		next.Passkeys = nil // an attacker with the old password could have added one
 	}
 
 	next.Rekeyed = newStamp(txn)
 	put(txn, tableUsers, &next)
+	dropInitialRequests(txn, u, &next)
 
 	revokeSessions(txn, u.ID, c.Keep)
 	revokeAllPending(txn, u)
@@ -416,8 +418,9 @@ func recordAppointment(txn *memdb.Txn, by string, c command.Command) {
 		return
 	}
 
+	appointers := entity.WithoutInitialPassword(controlBy(txn, by, of, true)) // an appointment issues no credential
 	replace(txn, tableUsers, u, func(n *entity.User) {
-		n.Controls = entity.AddControls(u.Controls, controlBy(txn, by, of, true))
+		n.Controls = entity.AddControls(u.Controls, appointers)
 		if by != of && !clusterRecord(txn).Approvers.Has(of) {
 			n.EndVouching()
 		}
@@ -431,6 +434,9 @@ func createUser(txn *memdb.Txn, c command.CreateUser) command.Outcome {
 	u.Service = false
 	if u.PasswordBy != "" && since3(txn) {
 		u.Controls = controlBy(txn, u.PasswordBy, u.ID, true)
+	}
+	if u.PasswordBy != "" && since9(txn) {
+		u.InitialPassword = true
 	}
 
 	return addUser(txn, &u)

@@ -82,6 +82,10 @@ const CauseApprovalAsked = "approval-asked"
 func (b *Base) NewApproval(
 	user *entity.User, about Approvable, cmd command.Command, needed int,
 ) (*entity.Approval, error) {
+	if err := RequireKnownHolder(user); err != nil {
+		return nil, err
+	}
+
 	encoded, err := command.Encode(cmd)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "engine.approval", "", err)

@@ -56,7 +56,16 @@ func (b *Base) requirePasskey(s *rbac.Subject, u *entity.User, action rbac.Actio
 	if session == nil {
 		return ErrNotAuthenticated // revoked concurrently
 	}
-	return b.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, session).err()
+
+	need := b.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, session)
+	switch {
+	case need == PasskeyNotNeeded || !b.mustChoosePasswordFirst(u):
+		return need.err()
+	case action == rbac.ChangePassword:
+		return nil
+	default:
+		return errPasswordThenPasskey
+	}
 }
 
 const causePasskey fault.Cause = "passkey"
@@ -86,6 +95,10 @@ func (b *Base) voidIfPasskeyRequired(session [32]byte, cmd command.Command) bool
 	case command.AddPasskey:
 		if cmd.First {
 			return false // enrolling the first passkey cannot require a passkey
+		}
+	case command.SetPassword:
+		if cmd.By == "" && b.mustChoosePasswordFirst(b.Store.View().User(cmd.User)) {
+			return false
 		}
 	case command.EndSession:
 		return false

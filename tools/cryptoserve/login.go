@@ -87,6 +87,10 @@ func (a *app) signIn(ctx context.Context, request func(*client.Client, context.C
 		return err
 	}
 	a.warnShadowedLogin()
+	if s.User.InitialPassword {
+		a.note("someone else has seen this password, so it does not count under dual control; choose your own with " +
+			"'cryptoserve passwd'")
+	}
 	if s.PasskeyNeeded != "" {
 		a.note("your role requires a passkey; run 'cryptoserve login' without --user and approve the login in a " +
 			"browser session that used your passkey")
@@ -279,6 +283,9 @@ func (a *app) passwdCommand() *cobra.Command {
 		Long: `Change your password, which must be 12 to 1024 bytes. This revokes your other sessions and
 your open invitations, approvals and requests, in case an attacker created them. Passkeys
 are not affected; review them with 'cryptoserve passkey list'.
+
+A password from setup or from an administrator must be replaced with a different one before
+you can request or approve anything under dual control, or add a passkey.
 
 Both passwords are read from the terminal or from files.`,
 		Example: `  cryptoserve passwd

@@ -83,7 +83,7 @@ func recordText(r *wire.FirstRunRecord, typed string) string {
 // clients match it to detect a setup record that was saved as a CA file.
 func writeRecord(w io.Writer, r *wire.FirstRunRecord, typed string) error {
 	_, err := fmt.Fprintf(w, "RECORD OF A FIRST RUN: contains secrets; print it, store it securely and delete this copy\n\n%s\n"+
-		"Next, log in on this host as root and change the password:\n\n"+
+		"Next, each owner logs in and chooses a password, because dual control does not accept the ones above:\n\n"+
 		"  cryptoserve login --user '%s'\n  cryptoserve passwd\n\n"+
 		"On other hosts add --server %s --ca ca.pem. Save only the certificate below as ca.pem.\n\n%s\n",
 		recordText(r, typed), stripControlChars(r.Owners[0].Name), stripControlChars(r.Server), strings.TrimSpace(r.CA))

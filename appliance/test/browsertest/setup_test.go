@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
 	"cryptoserve/appliance/test/programs"
 )
 
@@ -86,6 +88,19 @@ func (b *browser) signIn(name, password, sees string) {
 	b.requireText(sees)
 }
 
+const chosenPassword = "a password of their own"
+
+// replacePassword follows the current page's link to the form that changes the password.
+func (b *browser) replacePassword(current, next string) {
+	b.t.Helper()
+	b.click("Change password")
+	b.fillIn("current", current)
+	b.fillIn("new", next)
+	b.fillIn("again", next)
+	b.navigate("submit the new password", chromedp.Click(`//main//form//button[normalize-space()="Change password"]`))
+	b.requireText("Your password was changed")
+}
+
 // TestFirstRun makes a node and has another one join it, both in a browser, and signs in on each.
 func TestFirstRun(t *testing.T) {
 	s := emptySite(t)
@@ -143,12 +158,26 @@ func TestFirstRun(t *testing.T) {
 	joins.click("Refresh")
 	bob.open("/console/nodes")
 	bob.signIn("bob", bobsPassword, "Join requests")
-	bob.click("Review")
-	bob.fillIn("fingerprint", fingerprint)
-	bob.click("Approve")
+	approve := func(owner *browser) {
+		owner.open("/console/nodes")
+		owner.click("Review")
+		owner.fillIn("fingerprint", fingerprint)
+		owner.click("Approve")
+	}
+
+	approve(alice)
+	alice.requireText("a password that someone else has seen")
+	alice.replacePassword(alicesPassword, chosenPassword)
+	approve(alice)
+	alice.requireText("your approval is recorded")
+
+	bob.open("/console/account")
+	bob.requireText("Someone else has seen your password")
+	bob.replacePassword(bobsPassword, chosenPassword)
+	approve(bob)
 	bob.requireText("join request was approved")
 	until(t, "the sign-in", func() bool { return strings.Contains(joins.pageText(), "Password") }) // by itself
-	joins.signIn("alice", alicesPassword, "Failure tolerance")
+	joins.signIn("alice", chosenPassword, "Failure tolerance")
 
 	for _, log := range []string{firstLog, secondLog} {
 		said, err := os.ReadFile(log)

@@ -93,14 +93,13 @@ func (c *cluster) form() *load {
 	first := c.nodes[0]
 	first.run(begin + firstRun)
 	invitation := regexp.MustCompile(`csj1_\S+`)
-	code := invitation.FindString(first.run("cat /root/record.txt"))
 	for _, m := range c.nodes[1:] {
+		code := invitation.FindString(first.run(as("alice") + "cryptoserve cluster invite"))
 		m.run(begin)
 		approve := m.run(fmt.Sprintf(`cryptoserve join %s --file /root/first-run.yaml >/root/join 2>&1 & joining=$!
 until grep -so 'cryptoserve cluster approve .*' /root/join; do kill -0 $joining || { cat /root/join; exit 1; }; sleep 0.1; done`, code))
 		first.run(as("bob") + approve)
 		m.run("until grep 'is operational\\|is degraded' /root/join; do sleep 0.1; done")
-		code = invitation.FindString(first.run(as("alice") + "cryptoserve cluster invite"))
 	}
 	c.awaitHealthy()
 	return c.newLoad(first.run("cat /root/record.txt"), first.run("cat /root/app.token"), "")

@@ -17,8 +17,11 @@ systemctl enable --now cryptoserve
 `
 	firstRun = `cryptoserve init --file /root/first-run.yaml -o /root/record.txt
 for user in alice bob; do
-	sed -n "s/.*$user .*first password //p" /root/record.txt |
-		CRYPTOSERVE_HOME=/root/$user cryptoserve login --user $user --password-stdin --server https://$(hostname):8443 --ca /root/record.txt
+	export CRYPTOSERVE_HOME=/root/$user
+	sed -n "s/.*$user .*first password //p" /root/record.txt >/root/$user.initial
+	echo "the password of $user" >/root/$user.password
+	cryptoserve login --user $user --password-stdin --server https://$(hostname):8443 --ca /root/record.txt </root/$user.initial
+	cryptoserve passwd --current-file /root/$user.initial --password-file /root/$user.password
 done
 export CRYPTOSERVE_HOME=/root/alice
 cryptoserve app create till --grant user-pii --output json | sed -n 's/.*"access_token": "\(.*\)".*/\1/p' >/root/app.token

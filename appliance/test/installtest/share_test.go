@@ -105,7 +105,7 @@ func (l *load) logResponseTimes(m *host) {
 		return string(text)
 	}
 	base := "https://" + m.name + ":8443"
-	password := strings.TrimSpace(m.run(`sed -n "s/.*alice .*first password //p" /root/record.txt`))
+	password := strings.TrimSpace(m.run("cat /root/alice.password"))
 	login := url.Values{"username": {"alice"}, "password": {password}}
 	read(browser.PostForm(base+"/console/sign-in", login)) //nolint:bodyclose // read closes it
 	pages := []string{"/console/"}

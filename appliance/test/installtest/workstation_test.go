@@ -33,7 +33,7 @@ func TestDistClients(t *testing.T) {
 	desk := l.start("desk", "10.78.9.2")
 	desk.resolve(node.name, node)
 	desk.write("root", "/root/ca.pem", node.run("sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' /root/record.txt"))
-	desk.write("root", "/root/password", node.run("sed -n 's/.*alice .*first password //p' /root/record.txt"))
+	desk.write("root", "/root/password", node.run("cat /root/alice.password"))
 	files := shell(t, *packages, "ls SHA256SUMS{,.asc} *.whl cryptoserve-cli-$VERSION-{linux,windows}-amd64.*")
 	for _, file := range strings.Fields(files) {
 		desk.copyPackage(filepath.Join(*packages, file), "/srv/cryptoserve/"+file)

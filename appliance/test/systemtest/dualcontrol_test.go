@@ -98,5 +98,13 @@ func TestSetupRecordsApprovers(t *testing.T) {
 	if out, _ := f.run("", "cluster", "status", "--verbose"); !regexp.MustCompile(`approvers +alice, bob\n`).MatchString(out) {
 		t.Errorf("the owners are not approvers:\n%s", out)
 	}
+
+	change := []string{"cluster", "settings", "set", "vault.enabled=true", "--yes"}
+	f.expect(0, "'cryptoserve passwd': bob", "", "cluster", "status", "--verbose")
+	f.expect(0, "cryptoserve passwd", record.Owners[1].Password, "login", "--user", "bob", "--password-stdin")
+	f.expect(3, "cryptoserve passwd", "", change...)
+
+	f.requireSignIn(&record, 1)
+	f.expect(0, "no operator can act alone", "", "cluster", "status", "--verbose")
 	d.stop()
 }

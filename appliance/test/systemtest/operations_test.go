@@ -133,7 +133,9 @@ func TestFromNothingToThreeNodes(t *testing.T) {
 	m.run(0, "root", blocks[initialize]...)
 	m.run(0, "alice", blocks[loginAlice]...)
 	m.run(0, "bob", blocks[loginBob]...)
-	m.run(0, "alice", "echo a new long password | "+blocks[passwd][0]+" --current-file password-alice.txt --password-file -")
+	for _, user := range []string{"alice", "bob"} {
+		m.run(0, user, "echo a new long password | "+blocks[passwd][0]+" --current-file password-"+user+".txt --password-file -")
+	}
 	codes := regexp.MustCompile(`csj1_\S+`).FindAllString(m.run(0, "alice", blocks[invite]...), -1)
 	if len(codes) != 2 {
 		t.Fatalf("got %d invitations", len(codes))

@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,6 +41,7 @@ type freshHost struct {
 	cli, dir             string // dir holds everything, dir/data the node
 	config, answers, out string
 	home                 string
+	chosen               map[string]string // the owners' passwords, by the initial ones that they replaced
 }
 
 // newFreshHost writes a configuration file and answers for a node with a cluster port and a SoftHSM2 token.
@@ -136,15 +138,34 @@ func (f *freshHost) access() (a struct{ Server, Certificate, Code string }) {
 	return a
 }
 
-// requireSignIn logs an owner in with their initial password, to verify that setup completed.
+// requireSignIn logs an owner in, to verify that setup completed. The first time, the owner also replaces their initial
+// password, as the manual says.
 func (f *freshHost) requireSignIn(r *wire.FirstRunRecord, owner int) {
 	f.t.Helper()
 	ca := filepath.Join(f.dir, "ca.pem")
 	f.write(ca, r.CA)
-	out, code := f.run(r.Owners[owner].Password, "login", "--user", r.Owners[owner].Name, "--password-stdin", "--server", r.Server, "--ca", ca)
+
+	name, initial := r.Owners[owner].Name, r.Owners[owner].Password
+	password := cmp.Or(f.chosen[initial], initial)
+	out, code := f.run(password, "login", "--user", name, "--password-stdin", "--server", r.Server, "--ca", ca)
 	if code != 0 {
 		f.t.Fatalf("the owner cannot sign in:\n%s", out)
 	}
+	if password != initial {
+		return
+	}
+
+	chosen := "the password of " + name
+	current := filepath.Join(f.dir, "initial-password")
+	f.write(current, initial)
+	if out, code := f.run(chosen, "passwd", "--current-file", current, "--password-file", "-"); code != 0 {
+		f.t.Fatalf("the owner cannot choose a password:\n%s", out)
+	}
+
+	if f.chosen == nil {
+		f.chosen = map[string]string{}
+	}
+	f.chosen[initial] = chosen
 }
 
 // TestFirstRun sets up a node with 'cryptoserve init' and restarts it. Before setup, the node must disclose nothing.

@@ -69,6 +69,7 @@ func TestApproverSurvivesOwnLostChanges(t *testing.T) {
 	for _, bothChanged := range []bool{false, true} {
 		playTeam(t, func(c *team) {
 			c.setPassword("bob", "ann") // a reset that both sites know is no obstacle
+			c.setPassword("bob", "")
 			c.addPasskey("bob", "old")
 			c.record(c.site, "", "ann", "bob")
 			fork := c.promote(c.site, false)

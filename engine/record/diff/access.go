@@ -65,6 +65,7 @@ func user(u *entity.User) *object {
 	o.mark("departed", u.Departed)
 	o.hidden("password", u.Password)
 	set(o, "password_set_by", u.PasswordBy)
+	o.mark("initial_password", u.InitialPassword)
 	o.time("independent_since", u.VouchedAt)
 	for i := range u.Passkeys {
 		p := &u.Passkeys[i]

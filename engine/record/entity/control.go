@@ -27,6 +27,10 @@ func ControlBy(by *User, made bool) []Control {
 		_, recovery := c.isRecovery()
 		list = AddControls(list, []Control{{User: c.User, Made: c.Made || made || recovery}})
 	}
+
+	if by.InitialPassword {
+		list = AddControls(list, []Control{{User: initialPasswordControl, Made: true}})
+	}
 	return list
 }
 
@@ -84,8 +88,8 @@ func CommonController(requester, approver *User, first string) string {
 		return approver.ID
 	}
 	for _, c := range requester.Controls {
-		if _, ok := c.isRecovery(); ok {
-			continue // an access recovery is not a user; see User.Recovered
+		if _, ok := c.isRecovery(); ok || c.IsInitialPassword() {
+			continue // not a user; see User.Recovered and User.HolderUnknown
 		}
 		if requester.Service && !c.Made && approver.PasswordBy == c.User {
 			return c.User // whoever holds a service user's credential counts as the requester

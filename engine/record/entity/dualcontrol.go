@@ -76,14 +76,21 @@ func (p DualControl) SatisfiedFor(request string, initiator, approver *User) boo
 // two must be independent operators. That requirement is waived if no operator qualifies as a second approver for the
 // approving user, except during the grace period after Cluster.OperatorEnded. A nil initiator, such as a deleted user,
 // does not count as independent. Under dual control, a service user can begin an operation but never complete one. From
-// cluster protocol version 5 on, both users must be active.
+// cluster protocol version 5 on, both users must be active. A user for whom Counts is false is never one of the two,
+// but still prevents the waiver for the others.
 func (p DualControl) Satisfied(initiator, approver *User) bool {
 	if !p.Enabled() {
 		return true
 	}
-	if p.Recorded() {
-		return p.satisfiedByApprovers(initiator, approver)
+
+	bothCount := initiator != nil && p.Counts(initiator) && p.Counts(approver)
+	if !bothCount {
+		initiator = nil
 	}
+	if p.Recorded() {
+		return p.Counts(approver) && p.satisfiedByApprovers(initiator, approver)
+	}
+
 	// Apply rules call this, and must replay the log entries of earlier versions unchanged.
 	counts := func(u *User) bool { return u != nil && (u.Active() || !p.Cluster.Since5()) }
 	if approver.Service || !counts(approver) {

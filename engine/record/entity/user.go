@@ -77,6 +77,9 @@ type User struct {
 	// Vouched is that write. Controls does not apply to the tenant's later approval requests; see ApprovalConflict.
 	VouchedAt int64       `cbor:"21,keyasint,omitempty" since:"7"`
 	Vouched   stamp.Stamp `cbor:"22,keyasint,omitzero" since:"7"`
+	// InitialPassword is set while the account has a password that setup generated or another user set; see
+	// HolderUnknown. Passwords from before cluster protocol version 9 count as chosen by their owners.
+	InitialPassword bool `cbor:"27,keyasint,omitempty" since:"9"`
 	// Rekeyed is the latest change of the password, and Contained the latest incident response for this user.
 	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`

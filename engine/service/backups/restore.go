@@ -301,6 +301,9 @@ func (s *Service) requireRestoreApproval(
 	if u == nil || p.Satisfied(nil, u) {
 		return nil
 	}
+	if err := usecase.RequireParticipant(p, u); err != nil {
+		return err
+	}
 
 	for _, r := range RestoreRequests(view, run.At) {
 		if r.Backup == run.Backup && s.base.Revived(usecase.RestoreValidity(r)) {

@@ -198,6 +198,10 @@ func (s *Service) dismissible(id string) bool {
 func (s *Service) dismiss(review *entity.BackupReview, id string, user *entity.User) error {
 	view, now := s.store.View(), s.now().UnixMilli()
 	p := nodes.DualControl(view, now)
+	if err := usecase.RequireParticipant(p, user); err != nil {
+		return err
+	}
+
 	review.Requests = slices.DeleteFunc(review.Requests, func(r entity.DismissalRequest) bool {
 		return r.At < now-RequestLifetime || s.base.Revived(usecase.DismissalValidity(r))
 	})

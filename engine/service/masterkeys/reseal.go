@@ -163,6 +163,10 @@ func (s *Service) checkResealApprovers(cmd command.RetireMasterKey, by *entity.U
 	}
 
 	control := nodes.DualControl(view, cmd.At)
+	if err := usecase.RequireParticipant(control, by); err != nil {
+		return nil, err
+	}
+
 	switch {
 	case control.Satisfied(asked, by):
 		return nil, nil

@@ -85,7 +85,12 @@ func (s *Service) RetireMasterKey(
 		case in.DeleteInherited:
 			r.Cause = "inherited"
 		}
-		if p := nodes.DualControl(view, at); !p.Satisfied(asked, by) {
+
+		p := nodes.DualControl(view, at)
+		if err := usecase.RequireParticipant(p, by); err != nil {
+			return nil, err
+		}
+		if !p.Satisfied(asked, by) {
 			r.Cause = "asked"
 			next := by.Name + " has requested it, and another operator must run the same command within 24 hours."
 			switch earlier := view.User(m.RetireRequester(at, m.Abandon)); {

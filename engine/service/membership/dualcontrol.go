@@ -45,6 +45,9 @@ func (s *Service) ChangeDualControl(
 		if err := checkApproverChange(p, by, action, change); err != nil {
 			return nil, err
 		}
+		if err := usecase.RequireParticipant(p, by); err != nil {
+			return nil, err
+		}
 		cmd := command.ChangeApprovers{Change: *change, At: p.At}
 		if by == nil {
 			return cmd, nil
@@ -93,7 +96,7 @@ func (s *Service) checkVerified(
 
 // wasResetByAnother reports whether anyone but the given user has set u's current password or has reset u's login.
 func wasResetByAnother(u *entity.User, user string) bool {
-	return u.PasswordBy != "" && u.PasswordBy != user ||
+	return u.PasswordBy != "" && u.PasswordBy != user || u.FromInitialPassword() ||
 		slices.ContainsFunc(u.Controls, func(c entity.Control) bool { return !c.Made && c.User != user })
 }
 

@@ -3,6 +3,7 @@ package membership
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/record/entity"
@@ -58,6 +59,9 @@ func (s *Service) DualControlStatus(visible func(tenant string) bool) *DualContr
 	status.Summary = "in force: no operator can act alone"
 	if n := len(status.ActingAlone); n > 0 {
 		status.Summary = "not in force: " + countOperators(n) + " can act alone"
+	} else if waiting := userNames(p.WithInitialPassword(), visible); len(waiting) > 0 {
+		status.Summary = "not assured until these operators choose their own password with 'cryptoserve passwd': " +
+			strings.Join(waiting, ", ")
 	} else if status.Mode == "inferred" {
 		status.Summary += ", except a tenant's first user through a second account"
 	}

@@ -253,7 +253,12 @@ func (s *Service) ApproveJoin(ctx context.Context, c *usecase.Call, id, fingerpr
 		}
 		view := s.store.View()
 		inviter := view.User(j.InvitedBy)
-		if p := nodes.DualControl(view, s.now().UnixMilli()); by != nil && !p.SatisfiedFor(j.ID, inviter, by) {
+		p := nodes.DualControl(view, s.now().UnixMilli())
+		if err := usecase.RequireParticipant(p, by); err != nil {
+			return nil, err
+		}
+
+		if by != nil && !p.SatisfiedFor(j.ID, inviter, by) {
 			if err := nodes.RecordFirstApproval(ctx, s.base, c, rbac.DecideJoin, j.ID, inviter, by); err != nil {
 				return nil, err
 			}

@@ -62,8 +62,8 @@ func (s *Service) InviteMember(
 	return s.inviteMember(ctx, c, lifetime, "")
 }
 
-// InviteFirst is like InviteMember, but for initial setup. The invitation is attributed to the first operator, so that
-// under dual control a different operator must approve the join.
+// InviteFirst is like InviteMember, but for initial setup. The invitation is attributed to the given operator. If
+// that is "", then under dual control two operators must approve the join.
 func (s *Service) InviteFirst(ctx context.Context, c *usecase.Call, operator string) (*entity.JoinInvitation, *joincode.Code, error) {
 	return s.inviteMember(ctx, c, MaxJoinInvitationLifetime, operator)
 }
@@ -76,6 +76,11 @@ func (s *Service) inviteMember(
 	r.Resource = i.ID
 	var code *joincode.Code
 	err := s.base.ChangeAs(ctx, c, &r, rbac.InviteMember, func(by *entity.User) (command.Command, error) {
+		rule := nodes.DualControl(s.store.View(), s.now().UnixMilli())
+		if err := usecase.RequireParticipant(rule, by); err != nil {
+			return nil, err
+		}
+
 		if lifetime == 0 {
 			lifetime = JoinInvitationLifetime
 		}

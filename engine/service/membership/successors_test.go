@@ -136,7 +136,9 @@ func TestSuccessorIsIndependentOnlyIfTwoUsersAgree(t *testing.T) {
 				t.Errorf("warned: %t, reported: %t, want %t", warned, reported, !c.independent)
 			}
 			w.wantApproval(w.askToDropRules("bob"), "cyd", c.independent)
-			w.wantApproval(w.askToDropRules("cyd"), "bob", c.independent)
+			if !w.user("cyd").InitialPassword { // such a user cannot even request
+				w.wantApproval(w.askToDropRules("cyd"), "bob", c.independent)
+			}
 		})
 	}
 }

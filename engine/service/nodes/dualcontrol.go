@@ -64,7 +64,7 @@ func RecordFirstApproval(
 	ctx context.Context, b *usecase.Base, c *usecase.Call, action rbac.Action, request string, initiator, by *entity.User,
 ) error {
 	p := DualControl(b.Store.View(), b.Now().UnixMilli())
-	if !p.IsApprover(by) || p.IsApprover(initiator) || p.SatisfiedFor(request, initiator, by) {
+	if !needsTwoApprovals(p, initiator, by) || p.SatisfiedFor(request, initiator, by) {
 		return nil
 	}
 	cmd, err := b.GuardCommand(c.Subject, by, command.SetConsent{Request: request, By: by.ID, At: p.At})
@@ -78,6 +78,16 @@ func RecordFirstApproval(
 	}
 	return SecondApproverError(p, by, "this request", "your approval is recorded, and another approver must give "+
 		"theirs within 24 hours.")
+}
+
+// needsTwoApprovals reports whether a user's approval must take the place of the initiator's request. The initiator is
+// nil if the request is no longer attributed to anyone.
+func needsTwoApprovals(p entity.DualControl, initiator, by *entity.User) bool {
+	unattributed := initiator == nil || !p.Counts(initiator)
+	if p.Recorded() {
+		return p.IsApprover(by) && (unattributed || !p.IsApprover(initiator))
+	}
+	return unattributed && by.MayApprove() && len(p.SecondApprovers(by)) > 0
 }
 
 // ApproverRequestID returns the ID of a change in the queue. It depends on the credentials of the users to add, so an
@@ -113,6 +123,8 @@ func DescribeAccountControl(view usecase.View, u *entity.User, visible func(tena
 	for _, c := range u.Controls {
 		switch {
 		case c.User == u.PasswordBy:
+		case c.IsInitialPassword():
+			lines = append(lines, account+" was created or reset with an initial password, which others have seen")
 		case c.Made:
 			lines = append(lines, name(c.User)+" created, invited or appointed "+account+", directly or indirectly")
 		default:

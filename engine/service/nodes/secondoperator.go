@@ -30,6 +30,9 @@ func RequireSecondOperator(
 	ctx context.Context, b *usecase.Base, c *usecase.Call, r *audit.Record, by *entity.User, request OperatorRequest,
 ) error {
 	control := DualControl(b.Store.View(), b.Now().UnixMilli())
+	if err := usecase.RequireParticipant(control, by); err != nil {
+		return err
+	}
 	if err := b.CheckConsents(control, request.ID); err != nil {
 		return err
 	}

@@ -126,7 +126,12 @@ func (s *Service) ApproveClusterSettings(
 		}
 
 		p.requester = view.User(p.request.Settings.ChangedBy)
-		if rule := nodes.DualControl(view, s.now().UnixMilli()); !rule.SatisfiedFor(id, p.requester, approver) {
+		rule := nodes.DualControl(view, s.now().UnixMilli())
+		if err := usecase.RequireParticipant(rule, approver); err != nil {
+			return err
+		}
+
+		if !rule.SatisfiedFor(id, p.requester, approver) {
 			if !o.DryRun {
 				err = nodes.RecordFirstApproval(ctx, s.base, c, rbac.ApproveClusterSettings, id, p.requester, approver)
 			}
@@ -287,6 +292,9 @@ func (s *Service) chooseApproval(ctx context.Context, p *settingsProposal, user 
 	rule := nodes.DualControl(view, s.now().UnixMilli())
 	if p.request != nil {
 		return nil
+	}
+	if err := usecase.RequireParticipant(rule, user); err != nil {
+		return err
 	}
 	if r := s.openSettingsRequest(view); r != nil {
 		return s.meetRequest(ctx, p, r, user)

@@ -40,7 +40,7 @@ func conflictingApprover(view usecase.View, a *entity.Approval, approver *entity
 func requireOtherApprover(view usecase.View, a *entity.Approval, approver *entity.User) error {
 	other, both := conflictingApprover(view, a, approver)
 	if other == nil {
-		return nil
+		return requireKnownHolders(view, a, approver)
 	}
 	name := func(id string) string {
 		if u := view.User(id); u != nil {
@@ -62,7 +62,7 @@ func requireOtherApprover(view usecase.View, a *entity.Approval, approver *entit
 		if u.ID == other.ID || u.ID == approver.ID {
 			continue
 		}
-		if _, both := conflictingApprover(view, a, u); both == "" {
+		if _, both := conflictingApprover(view, a, u); both == "" && !u.FromInitialPassword() {
 			can = append(can, u.Name)
 		}
 		if entity.CommonController(other, u, "") == "" && u.PasswordBy != both {
@@ -85,6 +85,14 @@ func requireOtherApprover(view usecase.View, a *entity.Approval, approver *entit
 		detail += "reset that user's password: " + strings.Join(free, ", ")
 	}
 	return fault.New(fault.Forbidden, "engine.approval", strings.TrimSpace(detail))
+}
+
+// requireKnownHolders rejects an approval if the approver's or the requester's account depends on an initial password.
+func requireKnownHolders(view usecase.View, a *entity.Approval, approver *entity.User) error {
+	if requester := view.User(a.Requester); requester != nil && requester.HolderUnknown() {
+		return usecase.RequireKnownHolder(requester)
+	}
+	return usecase.RequireKnownHolder(approver)
 }
 
 // approversOf returns the active users who may approve or reject a tenant's requests, sorted by name.

@@ -105,7 +105,9 @@ func usersWhoMay(action rbac.Action, tenant usecase.TenantView, changed *entity.
 		if changed != nil && u.ID == changed.ID {
 			u = changed
 		}
-		if u.Active() && u.HasCredential() && rbac.UserMay(u.Roles, action) {
+
+		canCount := !u.FromInitialPassword() // an account's own initial password is one command away from counting
+		if u.Active() && u.HasCredential() && canCount && rbac.UserMay(u.Roles, action) {
 			list = append(list, u)
 		}
 	}

@@ -148,6 +148,7 @@ func (s *Service) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec
 			if err := s.setFirstPassword(ctx, u, spec.Password); err != nil {
 				return nil, err
 			}
+			u.InitialPassword = s.store.View().Cluster().Since9()
 			if actor != nil {
 				u.PasswordBy = actor.ID
 			}

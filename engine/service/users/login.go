@@ -2,6 +2,7 @@ package users
 
 import (
 	"context"
+	"crypto/subtle"
 	"fmt"
 
 	"cryptoserve/engine/access/quota"
@@ -219,6 +220,9 @@ func (s *Service) ChangePassword(ctx context.Context, c *usecase.Call, current, 
 		if len(next) < PasswordMin || len(next) > PasswordMax {
 			return nil, fault.BadField("new", fmt.Sprintf("must be %d to %d bytes long", PasswordMin, PasswordMax))
 		}
+		if u.InitialPassword && samePassword(current, next) {
+			return nil, fault.BadField("new", "must differ from the current password, which someone else has seen")
+		}
 		if err := s.verifyCurrentPassword(ctx, c, u, current); err != nil {
 			return nil, err
 		}
@@ -228,6 +232,17 @@ func (s *Service) ChangePassword(ctx context.Context, c *usecase.Call, current, 
 		}
 		return command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, Keep: c.Subject.Session}, nil
 	})
+}
+
+// samePassword reports whether two inputs are forms of one valid password.
+func samePassword(a, b []byte) bool {
+	first, errFirst := password.Prepare(a)
+	defer clear(first)
+
+	second, errSecond := password.Prepare(b)
+	defer clear(second)
+
+	return errFirst == nil && errSecond == nil && subtle.ConstantTimeCompare(first, second) == 1
 }
 
 // verifyCurrentPassword checks the password of a logged-in user. Attempts are rate limited.

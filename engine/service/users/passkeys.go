@@ -93,6 +93,8 @@ func (s *Service) checkAddPasskey(ctx context.Context, c *usecase.Call, u *entit
 		return usecase.ErrNotAuthenticated
 	case s.base.NeedsPasskey(view.Tenant(u.Tenant).Record(), u, stored) == usecase.PasskeyPresentNeeded:
 		return usecase.ErrPasskeyNotPresented
+	case u.InitialPassword:
+		return usecase.ErrPasskeyNeedsOwnPassword
 	case len(u.Passkeys) >= entity.PasskeysMax:
 		return fault.New(fault.Conflict, "engine.passkey", fmt.Sprintf("you already have the maximum of %d passkeys; remove one first", entity.PasskeysMax))
 	}
@@ -133,6 +135,9 @@ func (s *Service) AddPasskey(
 		}
 		if u == nil {
 			return nil, usecase.ErrForbidden
+		}
+		if u.InitialPassword {
+			return nil, usecase.ErrPasskeyNeedsOwnPassword
 		}
 		var err error
 		if k, err = verify(); err != nil {

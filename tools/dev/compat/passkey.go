@@ -30,8 +30,7 @@ func (recorderTB) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format,
 
 // userWithPasskey creates a user with a session and a passkey.
 func (m *populator) userWithPasskey(name string) *Passkey {
-	m.do("owner", http.MethodPost, usersPath, object{"name": name, "roles": []string{"viewer"}, "password": password})
-	m.manifest.Tokens[name] = stringAt(m.do("", http.MethodPost, loginPath, object{"username": name, "password": password}), "token")
+	m.userWithOwnPassword(name, object{"roles": []string{"viewer"}})
 	begun := m.do(name, http.MethodPost, "/api/v1/passkeys/begin", object{"password": password})
 	if m.err != nil {
 		return nil

@@ -12,11 +12,26 @@ const (
 	password        = "correct horse battery"
 )
 
+// userWithOwnPassword creates a user who logs in and replaces their initial password.
+func (m *populator) userWithOwnPassword(name string, fields object) {
+	const initial = "initial " + password
+	m.do("owner", http.MethodPost, usersPath, with(with(fields, "name", name), "password", initial))
+
+	session := m.do("", http.MethodPost, loginPath, object{"username": name, "password": initial})
+	m.manifest.Tokens[name] = stringAt(session, "token")
+	m.do(name, http.MethodPut, "/api/v1/account/password", object{"current": initial, "new": password})
+}
+
 // users creates a user with a password for each role, a session, an invitation, and a second tenant with two owners.
 func (m *populator) users() {
 	for _, role := range []string{"viewer", "developer", "admin", "owner", "operator", "auditor", "backup"} {
 		name := "user-" + role
-		m.do("owner", http.MethodPost, usersPath, object{"name": name, "roles": []string{role}, "password": password, "email": name + "@example.com"})
+		fields := object{"roles": []string{role}, "email": name + "@example.com"}
+		if role == "operator" { // requests changes under dual control
+			m.userWithOwnPassword(name, fields)
+		} else {
+			m.do("owner", http.MethodPost, usersPath, with(with(fields, "name", name), "password", password))
+		}
 		m.record("user", name+" signs in", "", http.MethodPost, loginPath, object{"username": name, "password": password},
 			object{"user": object{"name": name, "roles": []string{role}}})
 	}

@@ -1952,6 +1952,7 @@ class User(TypedDict):
     roles: list[str]
     status: str
     has_password: bool
+    initial_password: NotRequired[bool]
     passkeys: NotRequired[int]
     issuer: str
     created_at: str
