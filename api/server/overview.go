@@ -26,6 +26,7 @@ func (s *Server) getOverview(x *exchange) error {
 	}
 	nameAffected(&resp, "provider-admits-anyone", "users", s.config.Engine.Users.UsersOfOpenProviders(x.call.Subject.ID))
 	nameAffected(&resp, "binding-admits-anyone", "bindings", s.config.Engine.Applications.OpenBindings(x.call.Subject.ID))
+	nameAffected(&resp, "grant-covers-named-keys", "grants", s.config.Engine.Applications.UnreviewedGrants(x.call.Subject.ID))
 
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve " + w.ID + "' or " +

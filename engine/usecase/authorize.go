@@ -51,18 +51,16 @@ func CheckKeyCoverage(s *rbac.Subject, app *entity.Application, action rbac.Acti
 	}
 
 	g, _ := app.Grant(k.Context)
-	fix := "cryptoserve app grant " + s.ID + " " + k.Context + " --add"
+	permissions := "decrypt"
 	if rbac.ClassOf(action) != keys.ClassUnknown {
-		fix += " --" + strings.Join(rbac.GrantPermissions(action), " --")
-	} else if g.Encrypt {
-		fix += " --encrypt"
-	} else {
-		fix += " --decrypt"
+		permissions = strings.Join(rbac.GrantPermissions(action), " --")
+	} else if !g.Decrypt {
+		permissions = "encrypt"
 	}
 
 	return fault.New(fault.Forbidden, "engine.authorize", "permission denied: application "+s.ID+" may not perform "+
 		string(action)+` with key "`+k.Name+`", because a grant that a developer adds does not cover named keys; `+
-		"ask an administrator to run '"+fix+"'")
+		"ask an administrator to run 'cryptoserve app grant "+s.ID+" "+k.Context+" --add --"+permissions+"'")
 }
 
 func permissionDenied(s *rbac.Subject, action rbac.Action, scope, contextName string) error {

@@ -47,6 +47,9 @@ func (b *browser) useSettingsForms(owner *caller) {
 		form.Del("token")
 		form.Set("save", "yes")
 		form.Set("accept-warnings", "yes")
+		if strings.Contains(text, `name="force"`) {
+			form.Set("force", "yes")
+		}
 		_, text = b.open(path, form)
 		values := requestOK[wire.ClusterSettings](owner, http.MethodGet, "/api/v1/cluster/settings", nil).Values
 		if !strings.Contains(text, "Applied as") || !strings.Contains(fmt.Sprint(values[c.key]), c.stored) {

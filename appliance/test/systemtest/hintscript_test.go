@@ -25,7 +25,7 @@ var hintAudiences = []struct{ roles, files string }{
 	{"operator founder", `^appliance/internal/setup/|^engine/service/membership/notices`},
 	{"operator", `^(appliance|cluster|hsm|tools/package|api/(evidence|interview|credentials|procedure))/|^api/\w+/(cluster|restore)`},
 	{"operator", `^engine/(service/)?(audit\w*|backup\w+|hsmkeys|masterkeys|membership|nodes|settings|record)/|/(adopt|recovery)\.go`},
-	{"admin", `^engine/expiry/|^engine/service/(keyversions|secrets)/guard|^tools/cryptoserve/vaultmigrate`},
+	{"admin", `^engine/expiry/|^engine/service/(keyversions|secrets)/guard|^engine/service/secrets/skipped|^tools/cryptoserve/vaultmigrate`},
 	{"operator", `^engine/service/confirmation/(kinds|queue)`},
 	{"operator", `^tools/cryptoserve/(audit|backup|cluster|doctor|init|join|local|master|readiness|restart|seal|setup|shutdown)`},
 	{"developer admin operator", `^api/server/overview|^engine/(access/impact|inventory)/`},

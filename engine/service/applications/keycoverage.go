@@ -63,7 +63,7 @@ func nextCoverage(user *entity.User, old, next entity.Grant) (entity.KeyCoverage
 		confirms := next.NamedKeys == entity.CoversAll && old.NamedKeys == entity.CoverageUnmarked
 		if (gains || confirms) && !user.Administers() {
 			return "", fault.New(fault.Forbidden, "engine.application", "only administrators may extend a grant to named "+
-				"keys; ask one to run 'cryptoserve app grant APPLICATION "+next.Context+" --add'")
+				"keys; ask an administrator to run 'cryptoserve app grant APPLICATION "+next.Context+" --add'")
 		}
 		return next.CoverageOf(encrypt, decrypt), nil
 	}
