@@ -26,7 +26,7 @@ func accountPage(v *request) (*page, error) {
 		return nil, err
 	}
 	return &page{
-		Title: "Account", Alert: v.initialPasswordAlert(), Buttons: v.buttons("", changePassword, "approve-sign-in"),
+		Title: "Account", Alert: v.initialPasswordAlert(), Buttons: v.buttons("", "change-password", "approve-sign-in"),
 		Sections: slices.Concat([]section{{Facts: []fact{
 			{"Name", text(v.user.User.Name)}, {"Tenant", text(v.user.Tenant)}, {"Roles", listCell(v.user.User.Roles, "none")},
 		}}}, passkeys, []section{
@@ -37,10 +37,8 @@ func accountPage(v *request) (*page, error) {
 
 func accountURL(string) string { return pageURL("account") }
 
-const changePassword = "change-password"
-
 func changePasswordLink() link {
-	return link{Text: "Change password", URL: (&operation{name: changePassword}).url("")}
+	return link{Text: "Change password", URL: (&operation{name: "change-password"}).url("")}
 }
 
 // initialPasswordAlert asks a user who has an initial password to replace it. It returns nil for other users.
@@ -70,7 +68,7 @@ const decideSignIn = "decide-sign-in"
 
 var accountOperations = []*operation{
 	{
-		name: changePassword, permission: rbac.ChangePassword, label: "Change password", title: "Change your password", returnURL: accountURL,
+		name: "change-password", permission: rbac.ChangePassword, label: "Change password", title: "Change your password", returnURL: accountURL,
 		command: "cryptoserve passwd", notice: "Your password was changed and your other sessions were revoked. " +
 			"Remove any passkeys below that you do not recognize.",
 		fields: func(*request, string) ([]field, error) {

@@ -306,7 +306,8 @@ func (v *request) errorAlert(apiErr *client.Error) *alert {
 		buttons = []link{changePasswordLink()}
 	case apiErr.Retryable && apiErr.State == wire.StateFailed:
 		outage := v.outageDetails()
-		lines, buttons = append(lines, outage.Lines...), outage.Buttons
+		lines = append(lines, outage.Lines...)
+		buttons = outage.Buttons
 	case apiErr.Retryable:
 		lines = append(lines, "This error is temporary. Try again in a moment.")
 	}
