@@ -8,7 +8,7 @@ import "cryptoserve/engine/record/entity"
 // withdrawAll marks an application that one of the two states has deleted.
 func (p *planner) withdrawAll(a *entity.Application) {
 	if since9(p.txn) {
-		a.SetWithdrawals(entity.EverythingWithdrawn())
+		a.SetWithdrawals(a.Withdrawals().Revoking(entity.EverythingWithdrawn().Revoked))
 	}
 }
 
@@ -23,7 +23,10 @@ func (p *planner) mergeWithdrawals(next, current, backup *entity.Application, o 
 		mark = mark.Revoking(entity.Uncovered(backup.Withdrawals().Revoked, mark.Revoked))
 	}
 
-	next.SetWithdrawals(mark.Changing(entitlementsOf(p.txn, current), entitlementsOf(p.txn, next)))
+	mark = mark.Changing(entitlementsOf(p.txn, current), entitlementsOf(p.txn, next))
+	if !mark.Equal(next.Withdrawals()) { // storing an implied mark would count as a change
+		next.SetWithdrawals(mark)
+	}
 
 	disabledOutside := backup.Status != entity.Enabled && !backup.DisabledByManifest
 	if disabledOutside || next.Status == entity.Enabled {
