@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -87,7 +88,7 @@ func (p *planner) entitlements(grants ...grantspec.Spec) []entity.Entitlement {
 	for _, g := range lists.Contexts {
 		contexts = append(contexts, entity.Grant{
 			Context: g.Context, Encrypt: g.Encrypt, Decrypt: g.Decrypt, Compromised: g.Compromised,
-			Budget: (*entity.Budget)(g.Budget),
+			Budget: (*entity.Budget)(g.Budget), NamedKeys: entity.KeyCoverage(g.NamedKeys),
 		})
 	}
 
@@ -133,6 +134,7 @@ func (p *planner) holdBackGrants(withdrawn entity.Withdrawals, want, current *Ap
 
 	allowed = p.keepRemainders(allowed, stored, blocked)
 	for i := range allowed {
+		p.holdBackNamedKeys(&allowed[i], stored, blocked)
 		allowed[i].Compromised = allowed[i].Compromised && allowed[i].Decrypt
 	}
 	allowed = slices.DeleteFunc(allowed, func(g grantspec.Spec) bool { return len(g.Permissions()) == 0 })
@@ -161,12 +163,29 @@ func (p *planner) keepRemainders(grants, stored []grantspec.Spec, blocked []enti
 			}
 
 			if grantspec.Index(grants, g.Name) < 0 {
-				grants = append(grants, grantspec.Spec{Name: g.Name, Store: g.Store, Budget: g.Budget})
+				grants = append(grants, grantspec.Spec{Name: g.Name, Store: g.Store, Budget: g.Budget, NamedKeys: g.NamedKeys})
 			}
 			copyPermission(&grants[grantspec.Index(grants, g.Name)], g, e.Use)
 		}
 	}
 	return grants
+}
+
+// holdBackNamedKeys keeps the remaining permissions of a grant from extending to named keys, where that is blocked.
+func (p *planner) holdBackNamedKeys(g *grantspec.Spec, stored []grantspec.Spec, blocked []entity.Entitlement) {
+	for _, e := range p.entitlements(*g) {
+		onNamedKeys := e.Use == entity.UseEncryptKeys || e.Use == entity.UseDecryptKeys
+		switch {
+		case !onNamedKeys || !slices.Contains(blocked, e):
+		case grantspec.KindOf(g.Name) == grantspec.Context:
+			old, _ := findGrant(stored, g.Name)
+			g.NamedKeys = cmp.Or(old.NamedKeys, string(entity.CoversNone))
+		case e.Use == entity.UseEncryptKeys: // a prefix grant always covers named keys
+			g.Encrypt = false
+		default:
+			g.Decrypt = false
+		}
+	}
 }
 
 // copyPermission sets one permission of a grant, with its limit, to that of another grant.

@@ -268,3 +268,15 @@ func TestWithdrawalsFromVersion8Hold(t *testing.T) {
 		})
 	}
 }
+
+func TestLimitOnNamedKeysHolds(t *testing.T) {
+	n := newShopTenant(t)
+	limit := editGrant("orders", func(g *grantspec.Spec) { g.NamedKeys = string(entity.CoversNone) })
+	n.Check(limit(t.Context(), n.owner, n.shop()))
+	withdrawn := n.access()
+
+	plan := n.apply(strings.Replace(shopManifest, "decrypt: true,", "decrypt: true, named_keys: all,", 1))
+	if plan.Count(Held) != 1 || n.access() != withdrawn {
+		t.Errorf("got %s, want the grant held back", encode(plan))
+	}
+}

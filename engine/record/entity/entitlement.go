@@ -36,6 +36,8 @@ var entitlementKinds = []string{entitlesContext, entitlesSecret, entitlesSigning
 const (
 	UseEncrypt     = "encrypt"
 	UseDecrypt     = "decrypt"
+	UseEncryptKeys = "encrypt-named-keys"
+	UseDecryptKeys = "decrypt-named-keys"
 	UseCompromised = "compromised"
 	UseManage      = "manage"
 	UseRead        = "read"
@@ -60,6 +62,10 @@ func GrantEntitlements(grants []Grant, patterns PatternGrants, fallback *Budget)
 		add(g.Encrypt, Entitlement{Kind: entitlesContext, Name: name, Use: UseEncrypt})
 		add(g.Decrypt, Entitlement{Kind: entitlesContext, Name: name, Use: UseDecrypt, Budget: budget})
 		add(g.Compromised, Entitlement{Kind: entitlesContext, Name: name, Use: UseCompromised})
+
+		encrypt, decrypt := g.OnNamedKeys()
+		add(encrypt, Entitlement{Kind: entitlesContext, Name: name, Use: UseEncryptKeys})
+		add(decrypt, Entitlement{Kind: entitlesContext, Name: name, Use: UseDecryptKeys})
 	}
 
 	for _, g := range grants {

@@ -12,7 +12,7 @@ type Withdrawals struct {
 }
 
 // maxWithdrawals limits Pruned, and each kind in Revoked. Beyond it, the whole kind counts as revoked.
-const maxWithdrawals = 48
+const maxWithdrawals = 96
 
 // EverythingWithdrawn returns the mark of an application that was deleted.
 func EverythingWithdrawn() (w Withdrawals) {
