@@ -150,7 +150,7 @@ func TestRestrictionsPrecedeGrants(t *testing.T) {
 		"update policy web-only", "create key signer", "update application shop/production",
 		"update application shop/staging", "enable context archive", "enable application shop/staging",
 		"update settings!")
-	want := []wire.Grant{{Context: "Orders.v2", Encrypt: true}, {Context: "new", Decrypt: true}}
+	want := []wire.Grant{{Context: "Orders.v2", Encrypt: true, NamedKeys: "none"}, {Context: "new", Decrypt: true}}
 	if app := n.export().Applications[0]; encode(app.Grants) != encode(want) || len(app.Bindings) > 0 {
 		t.Errorf("the application is %s", encode(app))
 	}

@@ -133,6 +133,7 @@ applications:
           records: 100
           bytes: 5000000000
           seconds: 60
+        named_keys: decrypt
       - context: archive
         decrypt: true
     prefix_grants:
