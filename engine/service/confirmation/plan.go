@@ -200,7 +200,7 @@ func (s *Service) waitingPeriod(f *impact.Facts, act *impact.Operation, target s
 
 	var days *uint32
 	if waitDays != nil {
-		days = new(uint32(min(uint64(*waitDays), math.MaxUint32))) // a negative number stays out of range
+		days = new(uint32(min(uint64(*waitDays), math.MaxUint32))) // #nosec G115 -- a negative number stays out of range
 	}
 	wait, err := s.tenants.DeletionWait(tenant.Record().EffectiveSettings(), days)
 	return wait.Milliseconds(), err
