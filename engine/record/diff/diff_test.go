@@ -34,7 +34,7 @@ var fields = []struct {
 	{entity.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
 	{entity.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},
 	{entity.RevokedToken{}, "Token", "Tenant Application"},
-	{entity.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt"},
+	{entity.WorkloadIssuer{}, "", "ID Tenant Name CreatedAt UpdatedBy UpdatedAt Withdrawn"},
 	{entity.WorkloadBinding{}, "", "ID Tenant CreatedBy CreatedAt"},
 	{entity.SecretStore{}, "", "Tenant Name ID CreatedAt CreatedBy PrunedThrough MergedIDs Retention.MaxVersionsSet"},
 	{entity.Secret{}, "Labels Origin.Labels", "SecretRef Versions CreatedAt CreatedBy UpdatedAt RemovedThrough Locks LocksDueAt FirstPath Erased Retention.MaxVersionsSet"},
