@@ -1,0 +1,44 @@
+package console
+
+import (
+	"encoding/json"
+	"net/http"
+	"path"
+	"slices"
+	"testing"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+func TestRevocationFormsKeepKeysOnlyOnRequest(t *testing.T) {
+	for _, name := range []string{"revoke-tokens", "contain-application", "contain-person"} {
+		for _, keep := range []bool{false, true} {
+			var sent []bool
+			s := newProcedureSite(t)
+			s.responses["id"] = wire.User{ID: "id", Name: "shop"} // also serves as the application
+			s.console = visitWith(t, func(w http.ResponseWriter, r *http.Request) {
+				if slices.Contains([]string{"revoke", "application", "person"}, path.Base(r.URL.Path)) {
+					var body wire.RevokeTokensRequest
+					_ = json.NewDecoder(r.Body).Decode(&body)
+					sent = append(sent, body.KeepKeys)
+				}
+				s.serveAPI(w, r)
+			}, "/", rbac.All()...).console
+
+			address := "/console/do/" + name + "/id"
+			form := s.plan(s.open(address, nil, `name="keep_keys"`))
+			form.Set("confirm", "shop")
+			form.Set("applications", "on")
+			if keep {
+				form.Set("keep_keys", "on")
+			}
+
+			sent = nil
+			s.open(address, form, "")
+			if len(sent) == 0 || slices.Contains(sent, !keep) {
+				t.Errorf("%s with keep_keys=%t: the requests have %v", name, keep, sent)
+			}
+		}
+	}
+}
