@@ -40,6 +40,7 @@ const (
 	uma = "user_uma" // unrelated to eve
 
 	evePath          = "/api/v1/users/" + eve
+	deleteEve        = "DELETE " + evePath + ` {"force":true}` // a provider's user needs forcing
 	discoveredIssuer = "https://discovered.example.org"
 )
 

@@ -166,7 +166,7 @@ var revocationWays = map[ways]struct {
 	}},
 	endSessions: {"user end-sessions", func(w *credentialWorld) { w.mustRun("POST " + evePath + "/end-sessions") }},
 	userDisable: {"user disable", func(w *credentialWorld) { w.offboard("user.disable", "POST "+evePath+"/disable") }},
-	userDelete:  {"user delete", func(w *credentialWorld) { w.offboard("user.delete", "DELETE "+evePath) }},
+	userDelete:  {"user delete", func(w *credentialWorld) { w.offboard("user.delete", deleteEve) }},
 	incidentPerson: {"incident person", func(w *credentialWorld) {
 		w.respond(`person {"user":"`+eve+`"`, w.cells...)
 	}},
@@ -181,7 +181,7 @@ var revocationWays = map[ways]struct {
 		w.respond(`person {"user":"`+eve+`","revoke_keys":true`, w.cells...)
 	}},
 	personAfterDelete: {"incident person after user delete", func(w *credentialWorld) {
-		w.mustRun("DELETE " + evePath)
+		w.mustRun(deleteEve)
 		left := slices.DeleteFunc(slices.Clone(w.cells), func(c *credentialCell) bool { return c.row.stopped(userDelete, c.origin) })
 		w.respond(`person {"user":"eve","revoke_keys":true`, left...)
 	}},
