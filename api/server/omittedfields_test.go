@@ -77,7 +77,7 @@ var updateRequests = map[string]struct {
 		address_rate address_rate.per_second address_rate.burst subject_rate subject_rate.per_second subject_rate.burst
 		context_rate context_rate.per_second context_rate.burst decrypt_budget decrypt_budget.records
 		decrypt_budget.bytes decrypt_budget.seconds approvals approvals.act approvals.approvers destroy_wait_days
-		passkey_roles revision resident_key_limit operator_audit_scope allowed_providers providers reason`},
+		passkey_roles revision resident_key_limit operator_audit_scope allowed_providers providers reason deleted_names`},
 	"labelSigningObject": {wire.LabelSigningObjectRequest{}, "label id"},
 	"setAuditHold":       {wire.SetAuditHoldRequest{}, "name reason from to"},
 	"setBackupSchedule": {wire.BackupSchedule{}, `

@@ -62,7 +62,7 @@ type fieldEdit struct{ operation, field, request string }
 
 // derivedFields change with other fields.
 var derivedFields = []string{
-	"revision", "authors", "updated_at", "updated_by", "changed_at", "changed_by", "warnings", "derived", "recommended_algorithm",
+	"revision", "authors", "withdrawn", "updated_at", "updated_by", "changed_at", "changed_by", "warnings", "derived", "recommended_algorithm",
 }
 
 func (r *editedRecord) checkAlone(t *testing.T, edit fieldEdit) {
