@@ -13611,6 +13611,7 @@ components:
       properties:
         name: { $ref: "#/components/schemas/ContextName" }
         description: { type: string }
+        disabled_by_manifest: { type: boolean, description: "Whether `cryptoserve apply` disabled it, and so may enable it without forcing." }
         algorithm: { type: string }
         format: { type: integer, x-extensible-enum: [3, 4, 5], description: "The ciphertext format. 5 is the transit format, which has no key commitment." }
         derivation: { type: string, x-extensible-enum: [salted, deterministic] }

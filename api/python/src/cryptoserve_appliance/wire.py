@@ -2276,6 +2276,7 @@ class ContextDetailVersions(TypedDict):
 class ContextDetail(TypedDict):
     name: str
     description: str
+    disabled_by_manifest: NotRequired[bool]
     algorithm: str
     format: int
     derivation: str
