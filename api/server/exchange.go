@@ -97,7 +97,7 @@ func (x *exchange) begin(row *route, w http.ResponseWriter, r *http.Request, par
 	x.call.Source = x.server.clientAddress(r)
 	x.call.UserAgent = r.UserAgent()
 	x.call.Background = len(r.Header[backgroundHeader]) > 0
-	x.call.Origin = originOf(r.Header)
+	noteOrigin(&x.call, r.Header)
 	x.call.Recheck, _ = r.Context().Value(recheckKey{}).(func(bool) error)
 }
 

@@ -4,19 +4,14 @@ import (
 	"net/http"
 
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/usecase"
 )
 
-// originOf returns whether a request says that it comes from 'cryptoserve apply'.
-func originOf(h http.Header) command.Origin {
-	switch values := h[wire.ManifestHeader]; {
-	case len(values) == 0:
-		return 0
-	case values[0] == wire.ManifestForced:
-		return command.FromForcedManifest
-	default:
-		return command.FromManifest
+// noteOrigin records in a call whether its request says that it comes from 'cryptoserve apply'.
+func noteOrigin(c *usecase.Call, h http.Header) {
+	if values := h[wire.ManifestHeader]; len(values) > 0 {
+		c.FromManifest(values[0] == wire.ManifestForced)
 	}
 }
 

@@ -125,3 +125,11 @@ func (b *Base) PeriodicCall(tenant string) *Call {
 		RequestID: periodicRequestID, Start: b.Now(), periodic: true,
 	}
 }
+
+// FromManifest marks a call as a request of 'cryptoserve apply'. Only a forced one may restore withdrawn access.
+func (c *Call) FromManifest(forced bool) {
+	c.Origin = command.FromManifest
+	if forced {
+		c.Origin = command.FromForcedManifest
+	}
+}
