@@ -11,7 +11,6 @@ import (
 
 // withoutValues lists the mutating actions that have no old and new values in the API's golden file, and why.
 var withoutValues = map[rbac.Action]string{
-	rbac.DismissBackup:          "always from reported to dismissed, for the backup in the record",
 	rbac.RejectClusterRequest:   "always from pending to rejected, for the operation and resource in the record",
 	rbac.RequestNodeCertificate: "always to a pending request, for the node in the record",
 	rbac.ChangeValues:           "holds the values of another action",

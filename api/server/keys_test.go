@@ -39,7 +39,7 @@ func TestPublicKey(t *testing.T) {
 	der, err := x509.MarshalPKIXPublicKey(ed25519.PublicKey(public))
 	f.Check(err)
 	want := wire.PublicKeyResponse{
-		KeyID: f.ids["invoices-2"], Version: 2, Algorithm: "Ed25519", PublicKey: public,
+		KeyID: f.ids["invoices-2"], Version: 2, PreviousVersion: 1, Algorithm: "Ed25519", PublicKey: public,
 		PEM: string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})),
 		JWK: map[string]any{
 			"kty": "OKP", "crv": "Ed25519", "kid": f.ids["invoices-2"], "use": "sig",

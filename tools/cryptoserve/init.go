@@ -37,9 +37,9 @@ lets it write to the backup directory in FILE.
 --out-dir writes one file per recipient and never overwrites a file:
 
   ca.pem, record.txt     CA certificate and setup record (not secret)
-  password-USER.txt      initial password for each owner, to replace with 'cryptoserve passwd'
+  password-USER.txt      each owner's initial password; change it with 'cryptoserve passwd'
   share-N.txt            recovery share for each custodian
-  invitation.txt         invitation for the second node; of several owners, two approve its join
+  invitation.txt         invitation for the second node; with several owners, two approve
   force-new.credential   credential for quorum loss, if FILE has a "host" section
   prometheus/            scrape job and alert rules, if FILE enables metrics for the cluster
 

@@ -7,7 +7,12 @@ import (
 )
 
 func TestEachSafeWayFollowsItsEvidence(t *testing.T) {
-	risks := Risks{{"a is used", "block it"}, {"b has keys", "wait"}, {"c is used", "block it"}, {"a is used", "block it"}}
+	risks := Risks{
+		{Evidence: "a is used", SafeWay: "block it"},
+		{Evidence: "b has keys", SafeWay: "wait"},
+		{Evidence: "c is used", SafeWay: "block it"},
+		{Evidence: "a is used", SafeWay: "block it"},
+	}
 	if got, want := risks.String(), "a is used; c is used; block it. Also, b has keys; wait"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -584,6 +584,17 @@ var extendedExamples = map[string]Command{
 		c.Patterns, c.PatternsBefore, c.TeamBefore = &fullPatterns, &fullPatterns, new("web")
 		return c
 	}(),
+	"ChangeApplication-description": func() Command {
+		c := example[ChangeApplication]()
+		c.Patterns, c.PatternsBefore = &fullPatterns, &fullPatterns
+		c.TeamBefore, c.DescriptionBefore = new("web"), new("a demo")
+		return c
+	}(),
+	"PutPolicy-replaces": func() Command {
+		c := example[PutPolicy]()
+		c.Replaces = 3
+		return c
+	}(),
 	"CreateApplication-kmip": CreateApplication{fullKMIPClient()},
 	"SetApplicationKey-kmip": SetApplicationKey{
 		Tenant: tenantID, Application: applicationID, KeyID: "kid2", PublicKey: fill(32, 23), SealedKey: fill(93, 24),
