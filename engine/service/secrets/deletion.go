@@ -163,8 +163,7 @@ func (s *Service) CancelSecretDestruction(ctx context.Context, c *usecase.Call, 
 			return nil, errNothingToCancel
 		}
 
-		anyState := func(*entity.SecretVersion) error { return nil }
-		if err := checkVersions(c, tenant, record, versions, false, anyState); err != nil {
+		if err := checkVersions(c, tenant, record, versions, false, canCancel(tenant.SecretStore(ref.Store), record)); err != nil {
 			return nil, err
 		}
 		if err := s.checkRecoveryLasts(tenant, record, versions); err != nil {

@@ -71,6 +71,18 @@ func canSchedule(d Destruction, due time.Time) versionCheck {
 	}
 }
 
+// canCancel checks the cancellation of a destruction, which also recovers an overwritten KV version 1 value.
+func canCancel(store *entity.SecretStore, s *entity.Secret) versionCheck {
+	return func(v *entity.SecretVersion) error {
+		overwritten := store.Unversioned && v.Number != s.Current()
+		if v.DestroyAt != 0 || overwritten {
+			return nil
+		}
+		return fault.New(fault.Conflict, op, fmt.Sprintf("nothing was changed, because version %d is not scheduled for "+
+			"destruction; list the versions with 'cryptoserve secret show STORE/PATH'", v.Number))
+	}
+}
+
 func cancelFirst(v *entity.SecretVersion, state string) error {
 	return fault.New(fault.Conflict, op, fmt.Sprintf("nothing was changed, because version %d %s; recover it first with "+
 		"'cryptoserve secret cancel-destroy STORE/PATH --versions %[1]d'", v.Number, state))

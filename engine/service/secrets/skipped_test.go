@@ -25,6 +25,7 @@ func TestUsersRequestSkipsNoVersion(t *testing.T) {
 	f.fails(s.DeleteSecretVersions(ctx, owner(), db, []uint32{2, 12}), fault.NotFound)
 	f.fails(s.UndeleteSecretVersions(ctx, owner(), db, []uint32{3, 12}), fault.NotFound)
 	f.fails(s.CancelSecretDestruction(ctx, owner(), db, []uint32{1, 12}), fault.NotFound)
+	f.fails(s.CancelSecretDestruction(ctx, owner(), db, []uint32{1, 2}), fault.Conflict)
 	f.fails(s.DeleteSecretVersions(ctx, owner(), db, []uint32{2, 1}), fault.Conflict)
 	f.fails(s.UndeleteSecretVersions(ctx, owner(), db, []uint32{3, 1}), fault.Conflict)
 
