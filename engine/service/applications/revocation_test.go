@@ -2,8 +2,11 @@ package applications_test
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 
+	"cryptoserve/engine/access/incident"
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/fault"
@@ -64,5 +67,29 @@ func TestRevocationAtVersion8IsCompleteOrFails(t *testing.T) {
 		if err := revoke(w, testbed.CallOf(owner), plain, false); err != nil || !revoked(plain) {
 			t.Errorf("%s without a certificate: got %v, want a revocation", name, err)
 		}
+	}
+}
+
+func TestIncidentAtVersion8DisablesAndListsTheKey(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t, testbed.AtProtocol(8))
+	owner := w.NewUserSubject(w.Tenant, "olga", entity.Owner)
+	spec := applications.ApplicationSpec{Name: "pinned", Key: testbed.PinnedCertificate}
+	app, err := w.Engine.Applications.CreateApplication(t.Context(), testbed.CallOf(owner), spec)
+	w.Check(err)
+
+	namesCertificate := func(i incident.Item) bool { return strings.Contains(i.Description, "certificate") }
+	for _, seen := range []string{"", usecase.AnyPlan} {
+		options := incidents.ApplicationIncident{Disable: true}
+		plan, err := w.Engine.Incidents.ContainApplication(t.Context(), testbed.CallOf(owner), app.ID, options, seen)
+		w.Check(err)
+
+		if slices.ContainsFunc(plan.Revoked, namesCertificate) || !slices.ContainsFunc(plan.Unchanged, namesCertificate) {
+			t.Errorf("got %+v, want the certificate listed as remaining", plan)
+		}
+	}
+
+	if got := w.Engine.Authn.Application(app.ID); got.Status != entity.Disabled || !got.WasRevoked() {
+		t.Errorf("got %+v, want it disabled and revoked", got)
 	}
 }

@@ -36,7 +36,13 @@ func (s *Service) ContainApplication(
 			return nil, nil, err
 		}
 
+		// Before protocol version 9, no command revokes an application's own key. Disabling denies it all access instead, and
+		// the plan lists the key as remaining.
 		view := s.store.View()
+		if in.Disable && app.RequiresOwnKey() && !view.Cluster().Since9() {
+			in.KeepKeys = true
+		}
+
 		keys, err := authn.RevokesOwnKeys(view.Cluster(), app, in.KeepKeys)
 		if err != nil {
 			return nil, nil, err
