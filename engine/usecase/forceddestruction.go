@@ -1,6 +1,10 @@
 package usecase
 
-import "cryptoserve/engine/fault"
+import (
+	"time"
+
+	"cryptoserve/engine/fault"
+)
 
 // ForceDestruction returns the Force field of the command with which a call schedules a destruction. Cluster protocol
 // version 8 cannot store that field, so the call then gets a warning instead.
@@ -25,4 +29,15 @@ func (b *Base) CheckRepeatedDestruction(c *Call, state string) error {
 	default:
 		return nil
 	}
+}
+
+// CheckRepeatedWait rejects a repeated destruction whose own waiting period would end on another day, because forcing keeps
+// the original date. waitDays is nil for the default period. The dates are in Unix milliseconds.
+func CheckRepeatedWait(waitDays *int, requested, original int64) error {
+	sameDay := time.UnixMilli(requested).Sub(time.UnixMilli(original)).Abs() < 24*time.Hour
+	if waitDays == nil || sameDay {
+		return nil
+	}
+	return fault.New(fault.Conflict, "engine.destruction", "nothing was changed, because the destruction is already scheduled "+
+		"for another day; omit the waiting period to force that date, or cancel the destruction first")
 }

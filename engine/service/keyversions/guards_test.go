@@ -1,6 +1,7 @@
 package keyversions_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -135,4 +136,23 @@ func TestForcingUnderDualControl(t *testing.T) {
 	if request(testbed.Forced(w.Owner())) == nil {
 		t.Error("repeating the destruction needed no approval")
 	}
+}
+
+func TestRepeatedDestructionSkipsNoWaitingPeriod(t *testing.T) {
+	t.Parallel()
+	w, id := versionInUse(t, 9)
+	w.Rotate("orders")
+	destroyAfter := func(days *int) error {
+		return testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), testbed.Forced(w.Owner()), id, "retired", days))
+	}
+
+	w.Check(destroyAfter(new(30)))
+	for _, days := range []int{10, 90} {
+		if err := destroyAfter(&days); !errors.Is(err, fault.Conflict) {
+			t.Errorf("%d days instead of 30: got %v, want a conflict", days, err)
+		}
+	}
+
+	w.Check(destroyAfter(new(30)))
+	w.Check(destroyAfter(nil))
 }

@@ -234,9 +234,17 @@ func (s *Service) DestroyVersion(ctx context.Context, c *usecase.Call, keyID, re
 		if err := s.checkDestroyable(c, v); err != nil {
 			return nil, err
 		}
+
+		start := s.WaitStart(wait)
+		if v.DestroyAt != 0 {
+			if err := usecase.CheckRepeatedWait(waitDays, start+wait, v.Destruction.Forced(v.DestroyAt).Due); err != nil {
+				return nil, err
+			}
+		}
+
 		out.Version = s.versionInfo(tenant, v)
 		return command.ScheduleDestruction{
-			Tenant: v.Tenant, Key: v.ID, At: s.WaitStart(wait), Wait: wait, Reason: reason, Force: s.base.ForceDestruction(c),
+			Tenant: v.Tenant, Key: v.ID, At: start, Wait: wait, Reason: reason, Force: s.base.ForceDestruction(c),
 		}, nil
 	})
 	if err != nil {
