@@ -52,6 +52,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 	current := p.state.applicationOf(stored)
 	current.Status = cmp.Or(current.Status, active)
 	want := merge(p.File, path, current, declared)
+	want.clearEmptyBudgets()
 	want.Grants = withCoverage(want.Grants, current.Grants)
 	p.checkText(path, "name", want.Name, current.Name, entity.ApplicationNameMax)
 	p.checkText(path, "environment", want.Environment, current.Environment, entity.EnvironmentMax)
@@ -69,6 +70,8 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 		p.addHeld(Change{Action: "create", Kind: "application", Name: want.label(), phase: phaseApplications}, "it was deleted")
 		return
 	}
+
+	p.checkGrantOmissions(path, &declared, &current, &want, markOf(&stored))
 
 	withdrawn := p.withdrawalsOf(&stored)
 	p.holdBackGrants(withdrawn, &want, &current)

@@ -116,7 +116,7 @@ applications: [{name: shop, environment: staging, team: qa, client_keys: []}]
 }
 
 const reorganization = `
-settings: {subject_rate: {per_second: 900, burst: 900}, decrypt_budget: {records: 5, seconds: 3600}}
+settings: {subject_rate: {per_second: 900, burst: 900}, decrypt_budget: {bytes: 0, records: 5, seconds: 3600}}
 applications:
   - name: shop
     environment: staging
@@ -162,7 +162,7 @@ func TestPatternGrantsAreNarrowedFirst(t *testing.T) {
 applications:
   - name: shop
     environment: production
-    prefix_grants: [{pattern: "shop-*", decrypt: true}, {pattern: "blog-*", manage: true}]
+    prefix_grants: [{pattern: "shop-*", decrypt: true, budget: {}}, {pattern: "blog-*", manage: true}]
     secret_grants: []
 `)
 	n.expectChanges(plan, "update application shop/production!", "update application shop/production")
@@ -177,7 +177,7 @@ applications:
 func TestSigningGrants(t *testing.T) {
 	n := newFullTenant(t)
 	const shop = "applications: [{name: shop, environment: production, signing_grants: "
-	n.expectChanges(n.apply(shop+"[{context: Orders.v2}]}]"), "update application shop/production")
+	n.expectChanges(n.apply(shop+"[{context: Orders.v2, max_keys: 0}]}]"), "update application shop/production")
 	n.expectChanges(n.apply(shop+"[{context: archive, max_keys: 9}]}]"),
 		"update application shop/production!", "update application shop/production")
 	if got := encode(n.export().Applications[0].SigningGrants); got != `[{"context":"archive","max_keys":9}]` {

@@ -50,6 +50,7 @@ func (p *planner) planContext(path string, declared Context) {
 	case len(fields) > 0:
 		p.checkImmutable(path, fields, "derivation")
 		p.checkContext(path, merged, current.Description)
+		checkOmissions(p.File, path, declared, current, want)
 		p.updateContext(stored, want, fields)
 	}
 	p.planStatus(switchable{

@@ -22,6 +22,14 @@ func (a *Application) grants() []grantspec.Spec {
 	}.Specs()
 }
 
+func (a *Application) setGrants(grants []grantspec.Spec) {
+	lists := grantspec.Split(grants)
+	a.Grants = lists.Contexts
+	a.PrefixGrants = lists.Prefixes
+	a.SecretGrants = lists.Secrets
+	a.SigningGrants = lists.Signing
+}
+
 func (a *Application) sortGrants() {
 	a.Grants = sortedBy(a.Grants, func(g wire.Grant) string { return g.Context })
 	a.PrefixGrants = sortedBy(a.PrefixGrants, func(g wire.PrefixGrant) string { return g.Pattern })

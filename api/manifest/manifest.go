@@ -7,7 +7,7 @@
 //
 // A field that an object omits keeps its current value, or takes the API's default if the object is new. A field that
 // is present replaces the current value as a whole, even if it is a list or a mapping. The only exception is
-// Application.ClientKeys.
+// Application.ClientKeys. A replacement that would lose a protection by omitting a member is rejected; see omissions.go.
 //
 // A plan holds back each change that would restore access that was withdrawn outside a manifest; see withdrawn.go.
 package manifest

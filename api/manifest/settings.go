@@ -39,7 +39,11 @@ func (p *planner) planSettings(ctx context.Context, reason string) error {
 	if len(diff(current, merged.normalized())) == 0 {
 		return nil
 	}
+	before := len(p.problems)
 	p.checkSettings(merged, current)
+	if len(p.problems) == before {
+		checkOmissions(p.File, "settings", p.Settings, current, merged.normalized())
+	}
 	err := p.checkPrerequisites(ctx, &merged, current)
 	want := merged.normalized()
 	if err != nil || len(diff(current, want)) == 0 {

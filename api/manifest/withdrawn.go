@@ -43,6 +43,12 @@ func (p *planner) holdsDeletedApplication(path string, app *Application) bool {
 	return p.holdsDigest(entity.DeletedName(entity.DeletedApplication, app.Name, app.Environment))
 }
 
+// holdsIssuer reports whether the plan holds back the creation of a declared issuer.
+func (p *planner) holdsIssuer(name string) bool {
+	_, exists := p.state.issuers[name]
+	return !exists && p.declared[[2]string{"issuer", name}] != "" && p.holdsDeleted(name, entity.DeletedIssuer)
+}
+
 func (p *planner) holdsDigest(prefix string) bool {
 	matches := func(digest string) bool { return strings.HasPrefix(digest, prefix) }
 	return !p.forced && slices.ContainsFunc(p.state.deleted, matches)
@@ -50,7 +56,14 @@ func (p *planner) holdsDigest(prefix string) bool {
 
 // withdrawalsOf returns what the plan must not give back to an application.
 func (p *planner) withdrawalsOf(a *wire.Application) entity.Withdrawals {
-	if a.Withdrawn == nil || p.forced {
+	if p.forced {
+		return entity.Withdrawals{}
+	}
+	return markOf(a)
+}
+
+func markOf(a *wire.Application) entity.Withdrawals {
+	if a.Withdrawn == nil {
 		return entity.Withdrawals{}
 	}
 	return entity.Withdrawals{Revoked: parseEntitlements(a.Withdrawn.Revoked), Pruned: parseEntitlements(a.Withdrawn.Pruned)}
@@ -71,13 +84,6 @@ func parseEntitlements(list []wire.Entitlement) (out []entity.Entitlement) {
 func (b Binding) entitlement() entity.Entitlement {
 	bound := newBoundWorkload(nil, "", b, "")
 	return bound.record.Entitlement(b.Issuer)
-}
-
-// narrows reports whether another normalized binding matches every token that b matches.
-func (b Binding) narrows(wider Binding) bool {
-	subjects := entity.WorkloadBinding{Subject: wider.Subject}
-	lacksCondition := func(c wire.ClaimCondition) bool { return !slices.Contains(b.Claims, c) }
-	return b.Issuer == wider.Issuer && subjects.MatchesSubject(b.Subject) && !slices.ContainsFunc(wider.Claims, lacksCondition)
 }
 
 // entitlements returns the permissions of grants, as the server compares them.
@@ -107,19 +113,34 @@ func (p *planner) entitlements(grants ...grantspec.Spec) []entity.Entitlement {
 	return entity.GrantEntitlements(contexts, patterns, (*entity.Budget)(fallback))
 }
 
-// holdBackGrants removes the withdrawn permissions from the grants that an application is to have. Whatever part of such a
-// permission the application still has, it keeps.
+// holdBackGrants removes the withdrawn permissions from the grants that an application is to have.
 func (p *planner) holdBackGrants(withdrawn entity.Withdrawals, want, current *Application) {
-	if len(withdrawn.Revoked) == 0 {
+	declared := want.grants()
+	allowed, held := p.allowedGrants(withdrawn, declared, current.grants())
+	if !held {
 		return
 	}
 
-	declared := want.grants()
-	stored := current.grants()
+	p.addHeld(Change{
+		Action: "update", Kind: "application", Name: want.label(), Fields: grantChanges(allowed, declared),
+		phase: phaseApplications,
+	}, "grants were revoked or narrowed")
+	want.setGrants(allowed)
+}
+
+// allowedGrants returns the declared grants without the withdrawn permissions, and whether there were any. Whatever part
+// of such a permission the application still has, it keeps.
+func (p *planner) allowedGrants(
+	withdrawn entity.Withdrawals, declared, stored []grantspec.Spec,
+) (allowed []grantspec.Spec, held bool) {
+	if len(withdrawn.Revoked) == 0 {
+		return declared, false
+	}
+
 	has := p.entitlements(stored...)
 
 	var blocked []entity.Entitlement
-	allowed := slices.Clone(declared)
+	allowed = slices.Clone(declared)
 	for i, g := range declared {
 		for _, e := range entity.Uncovered(p.entitlements(g), has) {
 			if withdrawn.Blocks(e) {
@@ -129,7 +150,7 @@ func (p *planner) holdBackGrants(withdrawn entity.Withdrawals, want, current *Ap
 		}
 	}
 	if len(blocked) == 0 {
-		return
+		return declared, false
 	}
 
 	allowed = p.keepRemainders(allowed, stored, blocked)
@@ -137,18 +158,7 @@ func (p *planner) holdBackGrants(withdrawn entity.Withdrawals, want, current *Ap
 		p.holdBackNamedKeys(&allowed[i], stored, blocked)
 		allowed[i].Compromised = allowed[i].Compromised && allowed[i].Decrypt
 	}
-	allowed = slices.DeleteFunc(allowed, func(g grantspec.Spec) bool { return len(g.Permissions()) == 0 })
-
-	p.addHeld(Change{
-		Action: "update", Kind: "application", Name: want.label(), Fields: grantChanges(allowed, declared),
-		phase: phaseApplications,
-	}, "grants were revoked or narrowed")
-
-	lists := grantspec.Split(allowed)
-	want.Grants = lists.Contexts
-	want.PrefixGrants = lists.Prefixes
-	want.SecretGrants = lists.Secrets
-	want.SigningGrants = lists.Signing
+	return slices.DeleteFunc(allowed, func(g grantspec.Spec) bool { return len(g.Permissions()) == 0 }), true
 }
 
 // keepRemainders adds to a list of grants each stored permission that is a part of a blocked one.

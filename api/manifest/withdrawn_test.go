@@ -77,8 +77,7 @@ func (n *tenant) access() string {
 	n.Check(err)
 
 	m := n.export()
-	m.Issuers = nil // without bindings or grants, issuers and stores give no access
-	m.SecretStores = nil
+	m.SecretStores = nil // without grants, a store gives no access
 	keys := 0
 	for _, app := range apps {
 		keys += len(app.ClientKeys)
@@ -229,8 +228,8 @@ applications:
 	}
 
 	plan := n.apply(strings.Replace(shopManifest, "    status: active\n", "    description: changed\n", 1))
-	if app := n.shop(); plan.Count(Held) != 3 || app.Description != "changed" || app.Grants[0].Context != "orders" {
-		t.Errorf("got %s, want the prefix grant, binding and client key held back and the rest applied", encode(plan))
+	if app := n.shop(); plan.Count(Held) != 4 || app.Description != "changed" || app.Grants[0].Context != "orders" {
+		t.Errorf("got %s, want the prefix grant, bindings and client key held back and the rest applied", encode(plan))
 	}
 }
 
@@ -278,5 +277,49 @@ func TestLimitOnNamedKeysHolds(t *testing.T) {
 	plan := n.apply(strings.Replace(shopManifest, "decrypt: true,", "decrypt: true, named_keys: all,", 1))
 	if plan.Count(Held) != 1 || n.access() != withdrawn {
 		t.Errorf("got %s, want the grant held back", encode(plan))
+	}
+}
+
+func TestHeldCredentialKeepsItsReplacement(t *testing.T) {
+	n, ctx := newShopTenant(t), t.Context()
+	id := n.shop().ID
+	n.Check(containShop(ctx, n.owner, n.shop()))
+
+	key := wire.NewClientKey{PublicKey: "PUAXw+hDiVqStwqnTRt+vJyYLM8uxJaMwM1V8Sr0Zgw="}
+	n.Check(errorOf(n.owner.AddClientKey(ctx, id, wire.AddClientKeyRequest{ClientKey: key})))
+	n.Check(errorOf(n.owner.CreateBinding(ctx, id, wire.CreateBindingRequest{Issuer: "k8s", Subject: "rebuilt"})))
+	repaired := n.access()
+
+	if plan := n.apply(shopManifest); plan.Count(Held) != 3 || n.access() != repaired {
+		t.Fatalf("got %s, want the key, the binding and the removal held back", encode(plan))
+	}
+
+	n.apply(strings.Replace(shopManifest, "bindings: [", "bindings: [{issuer: k8s, subject: rebuilt, ttl_seconds: 600}, ", 1))
+	if got := n.export().Applications[0].Bindings; len(got) != 1 || got[0].TTLSeconds != 600 {
+		t.Errorf("got %+v, want the replacement with its new lifetime", got)
+	}
+}
+
+func TestReplacementInAnotherEnvironmentGetsNoOldAccess(t *testing.T) {
+	n := newShopTenant(t)
+	n.Check(n.owner.DeleteApplication(t.Context(), n.shop().ID))
+
+	replacement := wire.CreateApplicationRequest{Name: "shop", Environment: "rebuilt", Keyless: true}
+	n.Check(errorOf(n.owner.CreateApplication(t.Context(), replacement)))
+	withdrawn := n.access()
+
+	if plan := n.apply(shopManifest); n.access() != withdrawn {
+		t.Errorf("got %s, want everything held back", encode(plan))
+	}
+}
+
+func TestForcingClearsOnlyTheRestoredKind(t *testing.T) {
+	n := newShopTenant(t)
+	n.Check(withdrawals["replace application"](t.Context(), n.owner, n.shop()))
+
+	n.force("applications: [{name: shop, grants: [{context: other, encrypt: true}]}]")
+	plan := n.apply(shopManifest)
+	if app := n.shop(); len(app.ClientKeys) > 0 || len(app.SecretGrants) > 0 || app.Grants[0].Context != "orders" {
+		t.Errorf("got %s, want only the grants for contexts applied", encode(plan))
 	}
 }

@@ -111,6 +111,10 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 	if want.Discovery == (want.JWKS != nil) && !p.missingIssuers[want.Name] {
 		p.reject(path+".jwks", "specify either jwks or 'discovery: true'")
 	}
+	if !exists && p.holdsDeleted(want.Name, entity.DeletedIssuer) {
+		p.addHeld(Change{Action: "create", Kind: "issuer", Name: want.Name, phase: phaseIssuers}, "it was deleted")
+		return
+	}
 	p.checkSharedKeys(path, want)
 	if !exists {
 		p.createIssuer(path, want, keys)
@@ -128,6 +132,8 @@ func (p *planner) planIssuer(path string, declared Issuer) {
 		change.Confirm = true
 		change.Notes = []string{"an incident response revoked this issuer's keys; check that the file has new ones"}
 		p.holdBack(&change, "its keys were revoked")
+	} else if slices.Contains(stored.Withdrawn, entity.AllTrustWithdrawn) {
+		p.holdBack(&change, "it was deleted and created again")
 	} else if want.record().TrustsAny(stored.Withdrawn) {
 		p.holdBack(&change, "these keys were replaced")
 	}
@@ -236,7 +242,8 @@ func newBoundWorkload(id *string, label string, b Binding, path string) boundWor
 	return bound
 }
 
-// planBindings makes the declared bindings the application's only ones.
+// planBindings makes the declared bindings the application's only ones. While one is held back, it removes none, because
+// an undeclared binding may have taken its place.
 func (p *planner) planBindings(path string, id *string, app *Application, withdrawn entity.Withdrawals) {
 	if len(app.Bindings) > entity.BindingsMax {
 		p.reject(path, "must have at most %d items", entity.BindingsMax)
@@ -248,7 +255,7 @@ func (p *planner) planBindings(path string, id *string, app *Application, withdr
 	delete(p.state.bindings, *id) // checkOverlaps adds the bindings that remain in the state
 	seen := map[string]bool{}
 	deleted := map[string]bool{} // filled while the plan runs
-	var held []Binding
+	held := false
 	for i, declared := range app.Bindings {
 		b, at := declared.normalized(), item(path, i)
 		key := b.workloads()
@@ -262,12 +269,12 @@ func (p *planner) planBindings(path string, id *string, app *Application, withdr
 		case exists && encode(b) == encode(bindingOf(stored)):
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, ""))
 			delete(undeclared, key)
-		case !exists && withdrawn.Blocks(b.entitlement()):
+		case !exists && (withdrawn.Blocks(b.entitlement()) || p.holdsIssuer(b.Issuer)):
 			p.addHeld(Change{
 				Action: "update", Kind: "application", Name: app.label(), Fields: []FieldChange{{Field: "bindings", To: b}},
 				phase: phaseCredentials,
 			}, "bindings were deleted or revoked")
-			held = append(held, b)
+			held = true
 		default:
 			p.checkBinding(at, declared)
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), b, at))
@@ -282,8 +289,12 @@ func (p *planner) planBindings(path string, id *string, app *Application, withdr
 	}
 	for _, key := range slices.Sorted(maps.Keys(undeclared)) {
 		b := undeclared[key]
-		if slices.ContainsFunc(held, bindingOf(b).narrows) { // it takes the place of the one that is held back
+		if replaced := seen[key]; held && !replaced {
 			p.bindings = append(p.bindings, newBoundWorkload(id, app.label(), bindingOf(b), ""))
+			p.addHeld(Change{
+				Action: "update", Kind: "application", Name: app.label(),
+				Fields: []FieldChange{{Field: "bindings", From: bindingOf(b)}}, phase: phaseCredentials,
+			}, "it may replace a binding that was deleted or revoked")
 			continue
 		}
 		p.add(Change{

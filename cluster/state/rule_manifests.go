@@ -38,6 +38,8 @@ func applyFrom(txn *memdb.Txn, origin command.Origin, c command.Command) command
 		return w.unless(w.deleted(c.Context.Tenant, c.Context.Name, entity.DeletedContext, entity.DeletedClientObject))
 	case command.CreateKey:
 		return w.unless(w.deleted(c.NamedKey.Tenant, c.NamedKey.Name, entity.DeletedKey, entity.DeletedClientObject))
+	case command.CreateIssuer:
+		return w.createIssuer(&c.Issuer)
 	case command.SetIssuerKeys:
 		return w.setIssuerKeys(c)
 
@@ -90,6 +92,14 @@ func (w manifestWrite) createApplication(a *entity.Application) command.Outcome 
 	return out
 }
 
+func (w manifestWrite) createIssuer(i *entity.WorkloadIssuer) command.Outcome {
+	out := w.unless(w.deleted(i.Tenant, i.Name, entity.DeletedIssuer))
+	if out.Refused == 0 {
+		amend(w.txn, tableIssuers, issuerOf(w.txn, i.Tenant, i.ID), func(n *entity.WorkloadIssuer) { n.Withdrawn = nil })
+	}
+	return out
+}
+
 func (w manifestWrite) setIssuerKeys(c command.SetIssuerKeys) command.Outcome {
 	before := issuerOf(w.txn, c.Tenant, c.Issuer)
 	if before == nil {
@@ -102,8 +112,9 @@ func (w manifestWrite) setIssuerKeys(c command.SetIssuerKeys) command.Outcome {
 		return out
 	}
 
+	named := slices.DeleteFunc(slices.Clone(before.Withdrawn), func(id string) bool { return id == entity.AllTrustWithdrawn })
 	amend(w.txn, tableIssuers, issuerOf(w.txn, c.Tenant, c.Issuer), func(n *entity.WorkloadIssuer) {
-		n.Withdrawn = n.Untrusted(before.Withdrawn)
+		n.Withdrawn = n.Untrusted(named)
 	})
 	return out
 }

@@ -55,6 +55,10 @@ func createIssuer(txn *memdb.Txn, c command.CreateIssuer) command.Outcome {
 		return out
 	}
 
+	if since9(txn) && markedDeleted(txn, i.Tenant, entity.DeletedName(entity.DeletedIssuer, i.Name)) {
+		i.Withdrawn = []string{entity.AllTrustWithdrawn} // a manifest may still have the keys of its predecessor
+	}
+
 	put(txn, tableIssuers, &i)
 	return accepted
 }

@@ -12,6 +12,10 @@ import (
 // WithdrawnTrustMax is the maximum length of WorkloadIssuer.Withdrawn. The oldest entries are evicted.
 const WithdrawnTrustMax = 4 * IssuerKeysMax
 
+// AllTrustWithdrawn is the entry of WorkloadIssuer.Withdrawn that stands for every source of keys. It marks an issuer that
+// has taken the name of a deleted one, whose keys are not remembered.
+const AllTrustWithdrawn = "*"
+
 // trustIDs identifies the issuer's sources of keys: "discovery", or a digest of each static key.
 func (i *WorkloadIssuer) trustIDs() (ids []string) {
 	if i.UsesDiscovery() {
@@ -27,6 +31,9 @@ func (i *WorkloadIssuer) trustIDs() (ids []string) {
 
 // TrustsAny reports whether the issuer trusts an entry of a WorkloadIssuer.Withdrawn.
 func (i *WorkloadIssuer) TrustsAny(withdrawn []string) bool {
+	if slices.Contains(withdrawn, AllTrustWithdrawn) {
+		return true
+	}
 	return slices.ContainsFunc(i.trustIDs(), func(id string) bool { return slices.Contains(withdrawn, id) })
 }
 
@@ -43,5 +50,10 @@ func (i *WorkloadIssuer) Untrusted(entries []string) (list []string) {
 			list = append(list, id)
 		}
 	}
-	return list[max(0, len(list)-WithdrawnTrustMax):]
+
+	list = list[max(0, len(list)-WithdrawnTrustMax):]
+	if slices.Contains(entries, AllTrustWithdrawn) && !slices.Contains(list, AllTrustWithdrawn) { // it is never evicted
+		list[0] = AllTrustWithdrawn
+	}
+	return list
 }

@@ -96,15 +96,15 @@ func (w Withdrawals) Pruning(removed []Entitlement) Withdrawals {
 	return next
 }
 
-// Forcing returns the mark after a forced manifest has restored blocked entitlements. The entries for a whole kind are
-// cleared too, because they would block the manifest's later additions.
+// Forcing returns the mark after a forced manifest has restored blocked entitlements. That includes the entry for the
+// whole kind of each, which would block the manifest's later additions.
 func (w Withdrawals) Forcing(restored []Entitlement) Withdrawals {
 	if len(restored) == 0 {
 		return w
 	}
 
 	revoked := slices.DeleteFunc(slices.Clone(w.Revoked), func(e Entitlement) bool {
-		return e.isWholeKind() || slices.ContainsFunc(restored, e.overlaps)
+		return slices.ContainsFunc(restored, e.overlaps)
 	})
 	return Withdrawals{Revoked: revoked}.Pruning(w.Pruned)
 }
@@ -117,12 +117,13 @@ const (
 	DeletedApplication DeletedKind = "!a"
 	DeletedContext     DeletedKind = "!c"
 	DeletedKey         DeletedKind = "!k"
+	DeletedIssuer      DeletedKind = "!i"
 	// DeletedClientObject is a transit key or signing key. Applications delete those, and must not evict the other names.
 	DeletedClientObject DeletedKind = "!t"
 )
 
 // DeletedKinds lists every DeletedKind.
-var DeletedKinds = []DeletedKind{DeletedApplication, DeletedContext, DeletedKey, DeletedClientObject}
+var DeletedKinds = []DeletedKind{DeletedApplication, DeletedContext, DeletedKey, DeletedIssuer, DeletedClientObject}
 
 // DeletedName returns the digest that records a deletion. The parts are the object's name and, for an application, its
 // environment. The digest of a name alone is a prefix of those with an environment.
