@@ -12600,7 +12600,7 @@ components:
         created_at: { type: string, format: date-time }
         updated_by: { type: string, description: The ID of the user who last set the keys. }
         updated_at: { type: string, format: date-time }
-        withdrawn: { type: array, items: { type: string }, description: "Opaque IDs of the keys that were revoked or replaced outside a manifest, which `apply` does not restore unless forced." }
+        withdrawn: { type: array, items: { type: string }, description: "Opaque IDs of the keys that were revoked or replaced outside a manifest, which `apply` does not restore unless forced. An asterisk stands for all keys." }
         warnings: { type: array, items: { type: string }, description: "The skipped keys of the JWK Set just supplied, with the reasons." }
     IssuerKey:
       type: object
@@ -15413,8 +15413,8 @@ components:
           type: array
           items: { type: string, maxLength: 64 }
           description: >-
-            Digests of the names of recently deleted applications, contexts and keys. Present only in a response to
-            `cryptoserve apply`, whose requests have the header `Manifest-Apply`. An update ignores it.
+            Digests of the names of recently deleted applications, contexts, keys and issuers. Present only in a
+            response to `cryptoserve apply`, whose requests have the header `Manifest-Apply`. An update ignores it.
         decrypt_budget:
           $ref: "#/components/schemas/Budget"
           description: Limits what each application decrypts in each context; absent means no limit. An update that omits a stored limit is rejected; an empty object removes the budget.

@@ -2685,7 +2685,7 @@ type Issuer struct {
 	// An RFC 3339 time.
 	UpdatedAt string `json:"updated_at"`
 	// Opaque IDs of the keys that were revoked or replaced outside a manifest, which apply does not restore unless
-	// forced.
+	// forced. An asterisk stands for all keys.
 	Withdrawn []string `json:"withdrawn,omitempty"`
 	// The skipped keys of the JWK Set just supplied, with the reasons.
 	Warnings []string `json:"warnings,omitempty"`
@@ -5315,7 +5315,7 @@ type Settings struct {
 	// The rate limit per application or user.
 	SubjectRate Rate `json:"subject_rate"`
 	ContextRate Rate `json:"context_rate"`
-	// Digests of the names of recently deleted applications, contexts and keys. Present only in a response to
+	// Digests of the names of recently deleted applications, contexts, keys and issuers. Present only in a response to
 	// cryptoserve apply, whose requests have the header Manifest-Apply. An update ignores it.
 	DeletedNames []string `json:"deleted_names,omitempty"`
 	// Limits what each application decrypts in each context; absent means no limit. An update that omits a stored limit

@@ -68,6 +68,11 @@ func (s *Service) DestroyKMIPObject(ctx context.Context, c *usecase.Call, id str
 				return nil, err
 			}
 		}
+		if v := o.destroyed; v != nil {
+			if err := usecase.CheckRepeatedWait(d.WaitDays, at+wait, v.Destruction.Forced(v.DestroyAt).Due); err != nil {
+				return nil, err
+			}
+		}
 		return command.DestroyKMIPObject{Secret: o.ref(c), Reason: d.Reason, At: at, Wait: wait, Force: s.base.ForceDestruction(c)}, nil
 	})
 	if err != nil || approval != nil {

@@ -8,6 +8,7 @@ import (
 	"cryptoserve/engine"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/auditquery"
@@ -44,4 +45,21 @@ func TestDestroyAllQueriesLaterBatchesOnlyOnce(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestRepeatedDestructionSkipsNoWaitingPeriod(t *testing.T) {
+	f := newFixture(t)
+	f.AddUser(entity.User{ID: "ann", Name: "ann", Roles: []entity.Role{entity.Owner}})
+	id := f.key()
+	destroyAfter := func(days *int) error {
+		owner := enginetest.UserCall("ann")
+		owner.Force = true
+		_, _, err := f.Engine.KMIP.DestroyKMIPObject(t.Context(), owner, id, kmipobjects.Destruction{Reason: "retired", WaitDays: days})
+		return err
+	}
+
+	f.Check(destroyAfter(new(30)))
+	f.fails(destroyAfter(new(90)), fault.Conflict)
+	f.Check(destroyAfter(new(30)))
+	f.Check(destroyAfter(nil))
 }
