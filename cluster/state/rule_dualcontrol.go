@@ -62,6 +62,31 @@ func recordOperatorRemoval(txn *memdb.Txn, by string, before int, at int64) {
 	put(txn, tableCluster, &next)
 }
 
+// secondedOperators returns the IDs of the operators who have a second approver.
+func secondedOperators(txn *memdb.Txn, at int64) (ids []string) {
+	p := dualControl(txn, at)
+	for _, o := range p.Operators {
+		if len(p.SecondApprovers(o)) > 0 {
+			ids = append(ids, o.ID)
+		}
+	}
+	return ids
+}
+
+// recordLostSeconds sets Cluster.OperatorEnded if a command has left an operator without a second approver. The
+// "seconded" argument is the result of secondedOperators before the command.
+func recordLostSeconds(txn *memdb.Txn, seconded []string, at int64) {
+	if len(seconded) == 0 {
+		return
+	}
+
+	p := dualControl(txn, at)
+	leftAlone := func(o *entity.User) bool { return slices.Contains(seconded, o.ID) && len(p.SecondApprovers(o)) == 0 }
+	if slices.ContainsFunc(p.Operators, leftAlone) {
+		replace(txn, tableCluster, p.Cluster, func(n *entity.Cluster) { n.OperatorEnded = max(n.OperatorEnded, at) })
+	}
+}
+
 // recordOperatorDeparture sets Cluster.OperatorEnded if a user who is about to depart is a second approver for any
 // operator, because that operator may also administer the directory.
 func recordOperatorDeparture(txn *memdb.Txn, u *entity.User, at int64) {

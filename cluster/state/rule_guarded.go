@@ -67,6 +67,11 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 		others = countOtherApprovers(txn, g.User, g.At)
 	}
 
+	var seconded []string
+	if mayRemoveOperator && user.HolderUnknown() { // any operator could be using this account
+		seconded = secondedOperators(txn, g.At)
+	}
+
 	out := applyFrom(txn, g.Origin, inside)
 	if out.Refused == 0 {
 		recordAdminRestriction(txn, user, inside)
@@ -75,6 +80,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 		startWaitingPeriod(txn, g.At)
 		if mayRemoveOperator {
 			recordOperatorRemoval(txn, g.User, others, g.At)
+			recordLostSeconds(txn, seconded, g.At)
 		}
 	}
 	return out

@@ -197,6 +197,12 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 	next := *u
 	next.Password = c.Password
 	next.PasswordBy = c.By
+
+	resets := c.By != "" && c.RehashOf == "" && since9(txn)
+	if resets {
+		next.Passkeys = nil // an attacker with the old password could have added one
+	}
+
 	if since3(txn) {
 		if c.RehashOf != "" {
 			next.PasswordBy = u.PasswordBy // a rehash of the same password
@@ -218,11 +224,7 @@ func setPassword(txn *memdb.Txn, c command.SetPassword) command.Outcome {
 		next.OwnSince = &previous
 	}
 
-	next.InitialPassword = c.By != "" && since9(txn)
-	if next.InitialPassword {
-		next.Passkeys = nil // an attacker with the old password could have added one
-	}
-
+	next.InitialPassword = resets
 	next.Rekeyed = newStamp(txn)
 	put(txn, tableUsers, &next)
 	dropInitialRequests(txn, u, &next)

@@ -41,7 +41,11 @@ func (p DualControl) seconds(u, o *User) bool {
 	if p.Recorded() {
 		return o.ID != u.ID && p.IsApprover(o)
 	}
-	return p.independent(u, o) && o.Recovered(p.At) == 0
+
+	// An account from an initial password never counts, so nobody waits for it. It still stops another such account, which
+	// must not gain the waiver.
+	neverCounts := o.FromInitialPassword() && !u.FromInitialPassword()
+	return !neverCounts && p.independent(u, o) && o.Recovered(p.At) == 0
 }
 
 // Enabled reports whether any rule applies. Apply rules call it, so it checks the version for the replay of old
@@ -77,7 +81,7 @@ func (p DualControl) SatisfiedFor(request string, initiator, approver *User) boo
 // approving user, except during the grace period after Cluster.OperatorEnded. A nil initiator, such as a deleted user,
 // does not count as independent. Under dual control, a service user can begin an operation but never complete one. From
 // cluster protocol version 5 on, both users must be active. A user for whom Counts is false is never one of the two,
-// but still prevents the waiver for the others.
+// but prevents the waiver for the others if choosing a password would make the user count.
 func (p DualControl) Satisfied(initiator, approver *User) bool {
 	if !p.Enabled() {
 		return true

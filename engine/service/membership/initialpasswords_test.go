@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/enginetest/testbed"
@@ -146,4 +147,93 @@ func TestJoinFromAnInitialPasswordNeedsTwoApprovals(t *testing.T) {
 		}
 		w.Check(approve("ann"))
 	})
+}
+
+func TestOperatorWhoNeverCountsIsNoSecondApprover(t *testing.T) {
+	w := newTeam(t, "ann")
+	w.addInitialOwner("bob")
+	w.Check(w.invite("bob", "cyd"))
+
+	change, err := w.request("ann")
+	w.Check(err)
+	if fmt.Sprint(change.Approvers) != "[bob]" {
+		t.Errorf("the eligible approvers are %v, want only bob", change.Approvers)
+	}
+	w.Check(w.Engine.Settings.RejectClusterSettings(t.Context(), w.as("ann"), change.Request))
+
+	w.Check(w.disable("ann", "bob", true))
+	w.wantAlone()
+
+	w.Clock.Advance(25 * time.Hour)
+	w.wantAlone("ann")
+	if !w.completes("ann") || w.completes("cyd") || !strings.HasPrefix(w.status().Summary, "not in force") {
+		t.Errorf("want only ann to act alone; the summary is %q", w.status().Summary)
+	}
+}
+
+func TestOperatorsWhoNeverCountGainNoWaiver(t *testing.T) {
+	w := newTeam(t)
+	w.addInitialOwner("ann")
+	w.Check(w.invite("ann", "bob"))
+	w.Check(w.invite("ann", "cyd"))
+	w.Check(w.disable("bob", "ann", true))
+
+	w.Clock.Advance(25 * time.Hour)
+	w.wantAlone()
+
+	w.Check(w.disable("bob", "cyd", true))
+	w.wantAlone()
+}
+
+func TestResetWithAnInitialPasswordStartsTheWaitingPeriod(t *testing.T) {
+	w := newTeam(t, "ann")
+	w.AddUser(entity.User{ID: "user_help", Name: "help", Roles: []entity.Role{entity.Owner}, Password: "seen", InitialPassword: true})
+	w.AddUser(entity.User{ID: "user_bob", Name: "bob", Roles: ownerAndOperator, Password: "own"})
+	w.Check(w.propose("help", command.SetUserRoles{Tenant: enginetest.TenantID, User: "user_bob", Roles: ownerAndOperator}))
+
+	w.Check(w.reset("help", "bob")) // bob was a second approver for ann, but not for help
+	w.wantAlone()
+
+	w.Clock.Advance(25 * time.Hour)
+	w.wantAlone("ann")
+}
+
+func TestResetClearsTheMarkOfAnAccountWithPasskeys(t *testing.T) {
+	w := newTeam(t, "ann")
+	w.addInitialOwner("bob")
+	w.Check(w.invite("bob", "cyd"))
+
+	passkey := testbed.PasskeyOf("cyd's")
+	passkey.ID, passkey.RelyingParty, passkey.CreatedAt = "passkey_0123456789abcdef", "keys.example.org", w.now()
+	w.Apply(command.AddPasskey{Tenant: enginetest.TenantID, User: "user_cyd", Passkey: passkey, Session: w.as("cyd").Subject.Session})
+
+	w.Check(w.reset("ann", "cyd"))
+	if u := w.user("cyd"); u.FromInitialPassword() || len(u.Passkeys) > 0 {
+		t.Errorf("after the reset, the controls are %v, with %d passkeys", u.Controls, len(u.Passkeys))
+	}
+}
+
+func TestApprovedNarrowingLogsOutTheProvidersUsers(t *testing.T) {
+	w := newTeam(t, "ann", "bob")
+	setMapping := func(mapping map[string]any) (request string) {
+		provider := map[string]any{"name": "corp", "preset": "ldap", "tenant": "default", "role_mapping": mapping}
+		set := map[string]any{"sign_in.providers": []any{provider}}
+		change, err := w.Engine.Settings.ChangeClusterSettings(t.Context(), testbed.Forced(w.as("ann")), set, nil, confirmed)
+		w.Check(err)
+		return change.Request
+	}
+	w.Check(w.approve("bob", setMapping(map[string]any{"staff": []any{"viewer"}, "admins": []any{"admin"}})))
+
+	w.AddUser(entity.User{ID: "user_cyd", Name: "cyd", Roles: []entity.Role{entity.Admin}, Issuer: "ldap:corp", Subject: "cyd"})
+	session := w.as("cyd").Subject.Session
+
+	request := setMapping(map[string]any{"staff": []any{"viewer"}})
+	if w.State.View().Session(session) == nil {
+		t.Error("the request alone ended the session")
+	}
+
+	w.Check(w.approve("bob", request))
+	if w.State.View().Session(session) != nil {
+		t.Error("the session outlasts the approval")
+	}
 }
