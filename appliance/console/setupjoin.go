@@ -30,7 +30,7 @@ func joinForm(b *setupSession, why *alert) *page {
 	questions := interview.OfferName(interview.Settings(b.host), b.dialed)
 	return &page{
 		Title: "Join a cluster", Lead: "Add this node to an existing cluster. It receives the cluster keys after " +
-			"an operator approves the request.", Alert: why,
+			"the request is approved.", Alert: why,
 		Buttons: []link{{Text: "Create a new cluster", URL: setupPath}},
 		Sections: []section{{Facts: b.clockFacts(), Form: &formSpec{
 			URL: setupPath + "/join", Button: "Request to join", Fields: append(fields, questionFields(questions, b.answers)...),
@@ -55,7 +55,7 @@ func (s *setupWizard) submitInvitation(v *request, b *setupSession) (*page, erro
 	return s.redirect(v, "/joining")
 }
 
-// joiningPage shows the fingerprint that an operator must verify and reloads until the node has joined.
+// joiningPage shows the fingerprint that each approver must verify and reloads until the node has joined.
 func (s *setupWizard) joiningPage(v *request, b *setupSession) (*page, error) {
 	if b.join == nil {
 		return s.redirect(v, "/join")
@@ -84,14 +84,14 @@ func (s *setupWizard) joiningPage(v *request, b *setupSession) (*page, error) {
 		return p, nil
 	}
 	p.Sections = []section{{
-		Title: "Ask an operator to approve the request", Text: []string{
-			"The operator opens the Nodes page in the cluster's console and verifies this fingerprint. Share it " +
-				"out of band, for example by phone, so that an attacker on the network cannot alter it.",
+		Title: "Have the request approved", Text: []string{
+			"Dual control can require two operators. Each opens the Nodes page in the cluster's console and verifies " +
+				"this fingerprint. Share it out of band, for example by phone, so that an attacker on the network cannot alter it.",
 			"After joining, the node uses a certificate issued by the cluster, so your browser may show another " +
 				"warning.",
 		},
 		Facts: []fact{{"Fingerprint", mono(formatFingerprint(now.Fingerprint))}, {"Join request ID", mono(now.Join)}},
-		Code:  &code{Label: "Approval command for the operator", Text: "cryptoserve cluster approve " + now.Join + " '" + formatFingerprint(now.Fingerprint) + "'"},
+		Code:  &code{Label: "Approval command", Text: "cryptoserve cluster approve " + now.Join + " '" + formatFingerprint(now.Fingerprint) + "'"},
 	}}
 	return p, nil
 }

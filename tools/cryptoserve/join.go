@@ -36,9 +36,10 @@ also starts and enables the service, and lets it write to --backup-dir.
 Without --name, the command prompts for any settings that the node's configuration file
 lacks. With --file, it reads them from the "host" and "config" sections of FILE instead.
 
-The command prints a fingerprint, then waits for an operator to verify the fingerprint and
-use 'cryptoserve cluster approve'. If the command is interrupted, run it again. With
---output json, it prints the join ID and the fingerprint as soon as they are known.`,
+The command prints a fingerprint, then waits until it is verified and approved with
+'cryptoserve cluster approve'. Dual control can require two approvals. If the command is
+interrupted, run it again. With --output json, it prints the join ID and the fingerprint
+as soon as they are known.`,
 		Example: `  cryptoserve join csj1_... --name node-2.example.com --hsm softhsm --backup-dir /mnt/backups
   cryptoserve join csj1_... --name dr-1.example.com --hsm /opt/vendor/lib/libpkcs11.so --standby
   cryptoserve join csj1_... --file first-run.yaml`,
@@ -185,7 +186,7 @@ func (a *app) awaitJoin(ctx context.Context, node *newNode, req wire.JoinCluster
 		}
 		if !told && now.Fingerprint != "" {
 			told = true
-			a.note("waiting for an operator: cryptoserve cluster approve %s '%s'", stripControlChars(now.Join), stripControlChars(now.Fingerprint))
+			a.note("waiting for approval: cryptoserve cluster approve %s '%s'", stripControlChars(now.Join), stripControlChars(now.Fingerprint))
 			if err := a.print(now, nil); err != nil { // prints only with --output json
 				return err
 			}

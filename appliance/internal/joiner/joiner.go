@@ -231,7 +231,7 @@ func (j *attempt) request(ctx context.Context) error {
 		j.OnRequest(accepted.ID, fingerprint)
 	}
 	_, err = fmt.Fprintf(j.Out,
-		"join %s\nfingerprint %s\nwaiting for an operator: cryptoserve cluster approve %s '%s'\n",
+		"join %s\nfingerprint %s\nwaiting for approval: cryptoserve cluster approve %s '%s'\n",
 		accepted.ID, fingerprint, accepted.ID, fingerprint)
 	return err
 }

@@ -65,7 +65,7 @@ func TestJoinWithAWrongClock(t *testing.T) {
 		}
 	}
 	off = 0
-	if err := j.request(t.Context()); err != nil || !strings.Contains(out.String(), "waiting for an operator") {
+	if err := j.request(t.Context()); err != nil || !strings.Contains(out.String(), "waiting for approval") {
 		t.Errorf("with the right clock: %v; printed %q", err, &out)
 	}
 }
