@@ -7,7 +7,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"cryptoserve/engine/enginetest"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/record/command"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestIssuersOfOneAudience(t *testing.T) {
@@ -83,4 +86,22 @@ func TestRejectedReplacementKeepsTheBindings(t *testing.T) {
 	if b := n.export().Applications[0].Bindings; len(b) != 2 || b[0].TTLSeconds+b[1].TTLSeconds != 0 {
 		t.Errorf("got the bindings %+v, want the old ones", b)
 	}
+}
+
+func TestStoredOpenBindingStillApplies(t *testing.T) {
+	const issuer = "issuers: [{name: ci, issuer: 'https://gitlab.com', audience: keys, jwks: {keys: [{kty: OKP, " +
+		"crv: Ed25519, x: 11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo}]}}]\n"
+	const app = "applications: [{name: deploy, bindings: [{issuer: ci, subject: 'project_path:%s'}]}]\n"
+	n := newTenant(t)
+	n.apply(fmt.Sprintf(app, "acme/*") + issuer)
+
+	stored := n.State.View().Tenant(enginetest.TenantID)
+	application := stored.Applications()[0].ID
+	n.Apply(command.CreateBinding{Binding: entity.WorkloadBinding{
+		ID: "binding_00000000000000b1", Tenant: enginetest.TenantID, Application: application,
+		Issuer: stored.IssuerNamed("ci").ID, Subject: "project_path:*", CreatedAt: 1,
+	}})
+
+	unchanged := fmt.Sprintf(app, "acme/*'}, {issuer: ci, subject: 'project_path:*") + issuer
+	n.expectChanges(n.apply(unchanged))
 }
