@@ -110,6 +110,10 @@ func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]
 		return
 	}
 
+	if merged.LogsOut != nil { // first, because a repeated restore no longer finds a change that it has applied
+		p.logOut(merged.LogsOut)
+	}
+
 	t := tablesByName[tableClusterSettings]
 	next := withPartStamps(merged.Settings, stamps)
 	switch {
@@ -131,5 +135,25 @@ func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]
 	}
 	if len(merged.Omitted) > 0 {
 		p.note(&p.plan.Skipped, t, next, "differs from lost changes; review and repeat them: "+listOfParts(merged.Omitted))
+	}
+}
+
+// logOut revokes the sessions and pending items of the selected users.
+func (p *planner) logOut(selects func(*entity.User) bool) {
+	for _, u := range all[entity.User](p.txn, tableUsers, indexID) {
+		if !selects(u) {
+			continue
+		}
+
+		for _, s := range all[entity.Session](p.txn, tableSessions, indexOwner, u.ID) {
+			w := write{table: tablesByName[tableSessions], old: s}
+			if p.step(w) {
+				p.noteChange(w, "is revoked, because a lost change removed or narrowed the user's login provider")
+			}
+		}
+
+		next := *u
+		next.Revision++ // revokes the pending items; see afterUserReplaced
+		p.amend(tableUsers, u, &next)
 	}
 }

@@ -160,6 +160,9 @@ func applyStep(txn *memdb.Txn, writes []write) bool {
 		switch {
 		case w.next == nil:
 			markIfUnseen(txn, w.table, w.old)
+			if s, ok := w.old.(*entity.Session); ok && since9(txn) {
+				dropAll(txn, tableDevices, indexOwner, s.User) // as in endSession
+			}
 		case w.old != nil:
 			markUnseenMembers(txn, w.table, w.old, w.next)
 			w.table.afterReplace(txn, w.old, w.next)

@@ -52,6 +52,9 @@ type MergedSettings struct {
 	LocksOut bool
 	// NeedConsent names the login providers that were configured without the consent of their restored tenant.
 	NeedConsent []string
+	// LogsOut reports whether a user could lose access or a role at a login provider. It is nil if the providers stay as
+	// they are.
+	LogsOut func(*User) bool
 }
 
 // RestorePlan describes what an in-place restore does.

@@ -42,6 +42,7 @@ func (s *Service) MergeSettings(
 		next[keyBaseURL] = backup[keyBaseURL]
 	}
 	out.LocksOut = s.locksOutOperators(ctx, next, in)
+	out.LogsOut = s.lostLogouts(ctx, in, current, next)
 	remaining := next.ChangedParts(nil)
 	for _, part := range withoutLists(current.ChangedParts(next)) {
 		switch {
@@ -167,6 +168,32 @@ func (s *Service) locksOutOperators(ctx context.Context, next clustersettings.Va
 		u = s.withoutBlockedPassword(next, u)
 		return !u.Service && (u.Password != "" || u.Issuer != "" && providerOf(providers, in.Tenant(u.Tenant), u) != nil)
 	})
+}
+
+// lostLogouts returns entity.MergedSettings.LogsOut. It also considers the providers of this node's initial setup, which a
+// lost list replaces.
+func (s *Service) lostLogouts(
+	ctx context.Context, in entity.LostSettings, current, next clustersettings.Values,
+) func(*entity.User) bool {
+	if !slices.Contains(current.Changed(next), keyProviders) {
+		return nil
+	}
+
+	before := current.Providers()
+	if current[keyProviders] == nil && s.config.Nodes != nil {
+		check, err := s.config.Nodes.CheckSettings(ctx, s.nodes.ID, next.Without(next.LostSecrets()))
+		if err == nil && !slices.Contains(check.Overridden, keyProviders) {
+			before, _ = check.Before.ProviderRules()
+		}
+	}
+
+	after := next.Providers()
+	return func(u *entity.User) bool {
+		tenant := in.Tenant(u.Tenant)
+		return tenant != nil && u.Issuer != "" && slices.ContainsFunc(before, func(old clustersettings.Provider) bool {
+			return old.Tenant == tenant.Name && old.Issuer == u.Issuer && slices.ContainsFunc(old.Narrowing(after), u.Has)
+		})
+	}
 }
 
 // omittedParts returns the lost parts in which the result differs from the backup. A list stands for elements without a
