@@ -254,6 +254,7 @@ func (n *node) localFindings(state *wire.State) []finding.Finding {
 	list = append(list, n.portFindings()...)
 	list = append(list, n.issuerFindings()...)
 	list = append(list, finding.CheckOpenProviders(n.engine.Users.OpenProviders())...)
+	list = append(list, finding.CheckUnmanagedUsers(n.engine.Users.HasUnmanagedUsers())...)
 	list = append(list, finding.CheckOpenBindings(n.engine.Applications.HasOpenBindings())...)
 	list = append(list, finding.CheckExpiry(n.engine.Compliance.ExpiryCounts(), n.identity.NodeID)...)
 	list = append(list, n.dependencyFindings(time.Now())...)

@@ -25,6 +25,7 @@ func (s *Server) getOverview(x *exchange) error {
 		nameUnmetRules(&resp, detail)
 	}
 	nameAffected(&resp, "provider-admits-anyone", "users", s.config.Engine.Users.UsersOfOpenProviders(x.call.Subject.ID))
+	nameAffected(&resp, "user-unmanaged", "users", s.config.Engine.Users.UnmanagedUsers(x.call.Subject.ID))
 	nameAffected(&resp, "binding-admits-anyone", "bindings", s.config.Engine.Applications.OpenBindings(x.call.Subject.ID))
 	nameAffected(&resp, "grant-covers-named-keys", "grants", s.config.Engine.Applications.UnreviewedGrants(x.call.Subject.ID))
 

@@ -40,6 +40,7 @@ var noticeGuides = map[string]string{
 	"keys-rotated":              "operate/key-rotation.md#the-master-key",
 	"binding-admits-anyone":     "develop/workload-identity.md#ci-systems",
 	"provider-admits-anyone":    "operate/sso.md#public-providers",
+	"user-unmanaged":            "operate/sso.md#public-providers",
 	"grant-covers-named-keys":   "reference/roles.md#grants",
 	"issuer-keys-revoked":       "develop/workload-identity.md#keys",
 	"address-unreachable":       "operate/addresses.md#unreachable-addresses",

@@ -155,6 +155,7 @@ var Kinds = []Kind{
 	// Other notices.
 	cluster("binding-admits-anyone", Notice, "A workload binding accepts any account at a public issuer"),
 	cluster("provider-admits-anyone", Notice, "A public login provider has default roles for any account"),
+	cluster("user-unmanaged", Notice, "A user logs in with a personal Google account"),
 	cluster(membership.CodeCustodiansChanged, Notice, "The custodians were changed in the last seven days"),
 	cluster(membership.CodeKeysRotated, Notice, "A master key was rotated together with its keys in the last seven days"),
 	cluster("expiry-due", Notice, "Credentials or certificates expire soon and have not been replaced"),

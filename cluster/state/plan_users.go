@@ -108,13 +108,15 @@ func disabledCopy(u *entity.User) *entity.User {
 	return &next
 }
 
-// keepOfUser keeps what logins change: the hash of an unchanged password, and the replay protection of passkeys.
+// keepOfUser keeps what logins change: the hash of an unchanged password, the provider's verdict, and the replay
+// protection of passkeys.
 func keepOfUser(next, current *entity.User) {
 	if next.Rekeyed == current.Rekeyed && !next.Rekeyed.IsZero() {
 		next.Password = current.Password
 	}
 
 	next.Revision = current.Revision
+	next.Unmanaged = current.Unmanaged
 	next.Contained = current.Contained
 	next.Passkeys = slices.Clone(next.Passkeys)
 	for i, k := range next.Passkeys {

@@ -506,7 +506,11 @@ func createSession(txn *memdb.Txn, c command.CreateSession) command.Outcome {
 		return notInteractive
 	}
 
-	return addSession(txn, &s)
+	out := addSession(txn, &s)
+	if out.Refused == 0 && c.Unmanaged != nil {
+		amend(txn, tableUsers, user, func(n *entity.User) { n.Unmanaged = *c.Unmanaged })
+	}
+	return out
 }
 
 // addSession stores a session or credential and drops the user's expired ones.

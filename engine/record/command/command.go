@@ -56,6 +56,8 @@ type CreateUser struct {
 // fault.Unauthenticated if the user or tenant is disabled.
 type CreateSession struct {
 	Session entity.Session `cbor:"1,keyasint"`
+	// Unmanaged, unless it is nil, replaces entity.User.Unmanaged.
+	Unmanaged *bool `cbor:"2,keyasint,omitempty" since:"9"`
 }
 
 // CreateRefresh starts a refresh token family and drops the application's families that expired before its CreatedAt.

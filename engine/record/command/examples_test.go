@@ -42,7 +42,7 @@ var examples = [len(kinds)]Command{
 		ID: "usr_0123456789abcdef", Tenant: "ten_0123456789abcdef", Name: "owner",
 		Roles: []entity.Role{entity.Owner, entity.Operator}, Status: entity.Enabled, CreatedAt: 1760000000005,
 	}},
-	7: CreateSession{entity.Session{
+	7: CreateSession{Session: entity.Session{
 		Hash: [32]byte(fill(32, 8)), User: "usr_0123456789abcdef", Tenant: "ten_0123456789abcdef", CreatedAt: 1760000000006,
 		ExpiresAt: 1760000600006,
 	}},
@@ -564,6 +564,11 @@ var extendedExamples = map[string]Command{
 		return c
 	}(),
 	"ImportLegacy-scheduled": ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
+	"CreateSession-unmanaged": func() Command {
+		c := example[CreateSession]()
+		c.Unmanaged = new(true)
+		return c
+	}(),
 	"SetClusterSettings-logouts": func() Command {
 		c := example[SetClusterSettings]()
 		c.Settings.Parts, c.Logouts = fullSettingsParts, []Logout{fullLogout}

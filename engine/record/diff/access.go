@@ -63,6 +63,7 @@ func user(u *entity.User) *object {
 	set(o, "subject", u.Subject)
 	o.mark("service", u.Service)
 	o.mark("departed", u.Departed)
+	o.mark("unmanaged", u.Unmanaged)
 	o.hidden("password", u.Password)
 	set(o, "password_set_by", u.PasswordBy)
 	o.mark("initial_password", u.InitialPassword)

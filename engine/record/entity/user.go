@@ -80,6 +80,8 @@ type User struct {
 	// InitialPassword is set while the account has a password that setup generated or another user set; see
 	// HolderUnknown. Passwords from before cluster protocol version 9 count as chosen by their owners.
 	InitialPassword bool `cbor:"27,keyasint,omitempty" since:"9"`
+	// Unmanaged is set if the provider did not vouch for the account as the organization's at its latest login.
+	Unmanaged bool `cbor:"28,keyasint,omitempty" since:"9"`
 	// Rekeyed is the latest change of the password, and Contained the latest incident response for this user.
 	Rekeyed   stamp.Stamp `cbor:"40,keyasint,omitzero" since:"5"`
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`

@@ -73,6 +73,8 @@ type settingsProposal struct {
 	advisories []string
 	// forced reports whether the caller overrides the loss guard.
 	forced bool
+	// namesVisible reports whether the caller may see the names of a tenant's users.
+	namesVisible func(tenant string) bool
 	// logouts selects the users who still have to be logged out when the change takes effect.
 	logouts []command.Logout
 	SettingsChange
@@ -167,7 +169,7 @@ func (s *Service) changeSettings(
 	if err != nil {
 		return nil, s.base.Finish(c, &r, err)
 	}
-	p := &settingsProposal{requester: user, forced: c.Force}
+	p := &settingsProposal{requester: user, forced: c.Force, namesVisible: s.base.NameFilter(c)}
 	err = s.prepareSettings(ctx, p, o.Revision, propose)
 	r.Resource = strings.Join(p.keys, ",")
 	if err == nil {
@@ -255,6 +257,7 @@ func (s *Service) prepareSettings(
 		return err
 	}
 	p.findLogouts(s.store.View())
+	p.describeOpenProviderUsers(s.store.View())
 	if err := s.checkLogins(p); err != nil {
 		return err
 	}

@@ -7,13 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/usecase"
 )
 
@@ -44,60 +42,26 @@ func (p *settingsProposal) providerChanges() (list []providerChange) {
 	return list
 }
 
-// checkOpenProviders rejects new default roles that any account at a public provider would get. Those that the cluster or
-// a node already has may stay, because they admit no new user.
-func (p *settingsProposal) checkOpenProviders() error {
+// earlierProviders returns the providers that the cluster or any node has before the change.
+func (p *settingsProposal) earlierProviders() []clustersettings.Provider {
 	earlier := p.before.Providers()
 	for _, n := range p.Nodes {
 		own, _ := n.Before.ProviderRules()
 		earlier = append(earlier, own...)
 	}
+	return earlier
+}
 
+// checkOpenProviders rejects new default roles that any account at a public provider would get. Those that the cluster or
+// a node already has may stay, because they admit no new user.
+func (p *settingsProposal) checkOpenProviders() error {
+	earlier := p.earlierProviders()
 	for i, provider := range p.next.Providers() {
 		if provider.NewlyOpen(earlier) {
 			return fault.BadField(fmt.Sprintf("%s[%d].default_roles", keyProviders, i), provider.OpenDefaultsProblem())
 		}
 	}
 	return nil
-}
-
-// permanentRoleRisks names the providers whose mapped roles no login would remove any longer.
-func (p *settingsProposal) permanentRoleRisks() (risks loss.Risks) {
-	for _, change := range p.providerChanges() {
-		for _, old := range change.before {
-			for _, next := range change.next {
-				coexisted := next.Name != old.Name && slices.ContainsFunc(change.before, func(o clustersettings.Provider) bool {
-					return o.Name == next.Name && o.SameUsers(next)
-				})
-				if len(old.Mapping) > 0 && old.SameUsers(next) && !coexisted {
-					risks = append(risks, unmanagedRoleRisks(&old, &next)...)
-				}
-			}
-		}
-	}
-	return risks
-}
-
-func unmanagedRoleRisks(old, next *clustersettings.Provider) loss.Risks {
-	dropsApplianceRoles := !next.ApplianceRoles && slices.ContainsFunc(users.ApplianceRoles, old.Assigns)
-
-	switch {
-	case len(next.Mapping) == 0:
-		return loss.Risks{{
-			Evidence: "without role_mapping, the users of " + next.Name + " keep their current roles permanently",
-			SafeWay:  "keep at least one entry, such as a group with the role viewer",
-			Access:   true,
-		}}
-	case dropsApplianceRoles:
-		return loss.Risks{{
-			Evidence: "without appliance_roles, the users of " + next.Name + " keep their operator, auditor and backup " +
-				"roles permanently",
-			SafeWay: "remove those roles from role_mapping and default_roles, but keep appliance_roles",
-			Access:  true,
-		}}
-	default:
-		return nil
-	}
 }
 
 // findLogouts selects the users whom the proposal logs out, and describes that.

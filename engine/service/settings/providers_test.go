@@ -171,6 +171,7 @@ func TestMakingMappedRolesPermanentNeedsForcing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newProviderFixture(t, command.LatestVersion(), mappedProvider, operators)
+			f.addUser("olga", entity.Operator)
 			set := providerList(t, mappedProvider, operators, change)
 
 			testbed.WantError(t, f.change(f.owner, set), fault.Conflict, "permanently")

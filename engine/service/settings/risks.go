@@ -25,7 +25,7 @@ func isForced(r *entity.SettingsRequest) bool { return strings.HasSuffix(r.ID, f
 
 // settingsRisks returns the reasons why a validated and probed proposal needs forcing.
 func (s *Service) settingsRisks(p *settingsProposal) loss.Risks {
-	return slices.Concat(p.removedTargetRisks(), p.permanentRoleRisks(), p.failedProbeRisks())
+	return slices.Concat(p.removedTargetRisks(), p.permanentRoleRisks(s.store.View()), p.failedProbeRisks())
 }
 
 // rejectRisks returns a conflict if the proposal has risks that were not accepted. Only the requester can force a change.

@@ -142,7 +142,9 @@ func (s *Service) signIn(
 		case !admitted && !user.Has(entity.Owner): // the mapping has demoted the owner
 			return signInDenied(causeConsent)
 		}
-		if info, err = s.startSession(ctx, c, r, user, principal.Provider, session); err != nil {
+
+		unmanaged := s.unmanagedChange(user, principal)
+		if info, err = s.startSession(ctx, c, r, user, principal.Provider, session, unmanaged); err != nil {
 			return err
 		}
 		if s.rulesNarrowed(info.User, principal.Rules.Definition) {

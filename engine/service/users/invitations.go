@@ -158,7 +158,7 @@ func (s *Service) AcceptInvitation(ctx context.Context, c *usecase.Call, in *Acc
 	err = s.base.AuditBeforeAndAfter(c, &r, func() (err error) {
 		accept := command.AcceptInvitation{Hash: in.Invitation, User: u, At: s.now().UnixMilli()}
 		if err = s.base.Commit(ctx, c, accept); err == nil {
-			info, err = s.startSession(ctx, c, &r, &u, providerInvitation, in.Session)
+			info, err = s.startSession(ctx, c, &r, &u, providerInvitation, in.Session, nil)
 		}
 		return err
 	})

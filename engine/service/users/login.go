@@ -112,7 +112,7 @@ func (s *Service) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 	r.Tenant, r.Subject, r.Kind = user.Tenant, user.ID, rbac.KindUser.String()
 	var info SessionInfo
 	err = s.base.AuditBeforeAndAfter(c, &r, func() (err error) {
-		info, err = s.startSession(ctx, c, &r, user, providerPassword, in.Session)
+		info, err = s.startSession(ctx, c, &r, user, providerPassword, in.Session, nil)
 		return err
 	})
 	if err != nil {

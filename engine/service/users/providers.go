@@ -117,3 +117,40 @@ func (s *Service) UsersOfOpenProviders(caller string) (names []string) {
 	}
 	return names
 }
+
+// unmanagedChange returns the value that a login gives to entity.User.Unmanaged, or nil if it stays as it is.
+func (s *Service) unmanagedChange(u *entity.User, principal *Identity) *bool {
+	if u.Unmanaged == principal.Unmanaged || !s.store.View().Cluster().Since9() {
+		return nil
+	}
+	return &principal.Unmanaged
+}
+
+// HasUnmanagedUsers reports whether UnmanagedUsers has a name for the administrators of any tenant.
+func (s *Service) HasUnmanagedUsers() bool {
+	view := s.store.View()
+	return slices.ContainsFunc(s.currentProviders().List, func(p clustersettings.Provider) bool {
+		tenant := view.TenantNamed(p.Tenant)
+		return tenant != nil && len(s.unmanagedUsersOf(view.Tenant(tenant.ID))) > 0
+	})
+}
+
+// UnmanagedUsers returns the names of the enabled users in an administrator's tenant who last logged in with an account
+// that the organization does not manage. It returns nil for any other caller.
+func (s *Service) UnmanagedUsers(caller string) []string {
+	view := s.store.View()
+	admin := view.User(caller)
+	if admin == nil || !admin.Administers() {
+		return nil
+	}
+	return s.unmanagedUsersOf(view.Tenant(admin.Tenant))
+}
+
+func (s *Service) unmanagedUsersOf(tenant usecase.TenantView) (names []string) {
+	for _, u := range tenant.Users() {
+		if u.Unmanaged && u.Status == entity.Enabled && len(s.providersOf(u)) > 0 {
+			names = append(names, u.Name)
+		}
+	}
+	return names
+}

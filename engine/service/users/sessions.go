@@ -55,8 +55,11 @@ func signInDenied(cause fault.Cause) error {
 
 // startSession creates a session for a user who has just authenticated. It rechecks the user before returning, because
 // the password, roles or status may have changed concurrently.
+//
+// The "unmanaged" argument is that of command.CreateSession.
 func (s *Service) startSession(
 	ctx context.Context, c *usecase.Call, r *audit.Record, u *entity.User, provider string, hash [32]byte,
+	unmanaged *bool,
 ) (SessionInfo, error) {
 	r.Tenant, r.Subject, r.Kind = u.Tenant, u.ID, rbac.KindUser.String()
 	if err := s.evictSessions(ctx, c, u); err != nil {
@@ -67,7 +70,7 @@ func (s *Service) startSession(
 		Hash: hash, User: u.ID, Tenant: u.Tenant, CreatedAt: now.UnixMilli(), ExpiresAt: now.Add(usecase.SessionLifetime).UnixMilli(),
 		Provider: provider, Source: c.Source,
 	}
-	if err := s.base.Commit(ctx, c, command.CreateSession{Session: stored}); err != nil {
+	if err := s.base.Commit(ctx, c, command.CreateSession{Session: stored, Unmanaged: unmanaged}); err != nil {
 		return SessionInfo{}, err
 	}
 	return s.recheckSession(ctx, c, u, hash)
