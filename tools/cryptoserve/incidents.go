@@ -142,7 +142,8 @@ APP is an ID or a unique name.` + planHelp,
 				}
 				req.Plan = plan
 				result, err := c.ContainApplication(ctx, req)
-				if err != nil || !result.Done || req.KeepKeys {
+				keyMayRemain := req.KeepKeys || req.Disable // the plan lists it, and a disabled application cannot use it
+				if err != nil || !result.Done || keyMayRemain {
 					return result, err
 				}
 				return result, checkKeysRevoked(ctx, c, req.Application)
