@@ -82,12 +82,11 @@ type attribution struct {
 	ClientID  string `json:"client_id"`
 }
 
-func writerOf(m *secrets.Metadata, v secrets.Version) *attribution {
-	createdSecret := v.Number == m.Oldest && v.CreatedAt == m.CreatedAt // its number may follow skipped ones
+func writerOf(v secrets.Version) *attribution {
 	switch {
 	case v.CreatedBy == "":
 		return nil
-	case v.Number == 1 || createdSecret:
+	case v.Number == 1:
 		return &attribution{v.CreatedBy, "create", v.CreatedBy}
 	default:
 		return &attribution{v.CreatedBy, "update", v.CreatedBy}
@@ -115,14 +114,14 @@ func (a *Adapter) readSecretMetadata(r *Request) error {
 		LastUpdatedBy  *attribution       `json:"last_updated_by"`
 	}{
 		settingsOf(m.RequireCAS, m.Retention),
-		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels), writerOf(&m, m.Newest),
+		secretTime(m.CreatedAt), secretTime(m.UpdatedAt), m.Current, m.Oldest, customMetadata(m.Labels), writerOf(m.Newest),
 	}
 	if m.Effective.MaxVersions == 0 && !m.Retention.MaxVersionsSet && m.Current >= vaultVersions {
 		fields.MaxVersions = unlimitedVersions
 	}
 	return r.respondVersions(fields, "versions", func(yield func(uint32, any) bool) {
 		for v := range m.Versions {
-			if !yield(v.Number, listedVersion{secretVersion: secretVersionOf(v), CreatedBy: writerOf(&m, v)}) {
+			if !yield(v.Number, listedVersion{secretVersion: secretVersionOf(v), CreatedBy: writerOf(v)}) {
 				return
 			}
 		}
