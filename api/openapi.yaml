@@ -12222,13 +12222,12 @@ components:
       type: object
       description: >-
         The application's decryption budget in the context, over a sliding window. The default comes from the tenant's
-        settings. 0 means no limit. An empty object, or 0 in all members, removes the budget. An update that omits a stored
-        limit is rejected.
+        settings. 0 means no limit. An empty object removes the budget. An update that omits a stored limit is rejected.
       additionalProperties: false
       properties:
         records: { type: integer, minimum: 0 }
         bytes: { type: integer, minimum: 0 }
-        seconds: { type: integer, minimum: 0, maximum: 31622400 }
+        seconds: { type: integer, minimum: 1, maximum: 31622400 }
     PagePosition:
       type: object
       additionalProperties: false

@@ -2039,8 +2039,7 @@ type Entitlement struct {
 // GrantBudget is used in Entitlement.Budget.
 //
 // The application's decryption budget in the context, over a sliding window. The default comes from the tenant's
-// settings. 0 means no limit. An empty object, or 0 in all members, removes the budget. An update that omits a
-// stored limit is rejected.
+// settings. 0 means no limit. An empty object removes the budget. An update that omits a stored limit is rejected.
 type GrantBudget struct {
 	Records uint64 `json:"records,omitempty"`
 	Bytes   uint64 `json:"bytes,omitempty"`
