@@ -107,7 +107,7 @@ var problemHints = map[string]string{
 		"is complete; an administrator can check for a blocked, suspended or destroyed key version with " +
 		"'cryptoserve key versions --context NAME'",
 	"context-mismatch":     "set --context to the context that was used for encryption",
-	"not-found":            "check the spelling of the names",
+	"not-found":            "check the names, IDs and version numbers",
 	"too-large":            "split the data into smaller parts",
 	"rate-limited":         "wait, then retry",
 	"conflict":             "check the current state before you retry",

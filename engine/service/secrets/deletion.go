@@ -56,6 +56,12 @@ func (s *Service) setDeleted(ctx context.Context, c *usecase.Call, action rbac.A
 			return nil, err
 		}
 
+		if !deleted && len(versions) == 0 {
+			if err := s.checkLatestIsMeant(c, tenant, record); err != nil {
+				return nil, err
+			}
+		}
+
 		return command.SetSecretDeleted{
 			Secret: ref.in(c), Versions: versions, Deleted: deleted, At: s.base.Now().UnixMilli(),
 		}, nil
@@ -72,9 +78,11 @@ type Destruction struct {
 	WaitDays *int
 }
 
-var errNeedsApproval = fault.New(fault.Forbidden, op, "this tenant requires approval for destructions, which only a "+
-	"user can request; delete the versions instead, or ask an administrator to run "+
-	"'cryptoserve secret destroy STORE/PATH --versions NUMBERS --reason TEXT'")
+func (ref Ref) needsApproval() error {
+	return fault.New(fault.Forbidden, op, "this tenant requires approval for destructions, which only a "+
+		"user can request; delete the versions instead, or ask an administrator to run "+
+		"'cryptoserve secret destroy "+hintName(ref.Store, ref.Path)+" --versions NUMBERS --reason TEXT'")
+}
 
 // DestroySecret makes versions unreadable immediately and erases them after the tenant's waiting period, because a
 // secret may be the only key to a database. If the tenant requires approval for key destruction, nothing changes yet
@@ -86,7 +94,7 @@ func (s *Service) DestroySecret(ctx context.Context, c *usecase.Call, ref Ref, d
 				return nil, fault.BadField("force", "is only for users; nothing delays an application's destruction")
 			}
 			if NeedsApproval(tenant) {
-				return nil, errNeedsApproval
+				return nil, ref.needsApproval()
 			}
 			return s.destruction(c, tenant, ref, Destruction{Versions: d.Versions, All: d.All})
 		})

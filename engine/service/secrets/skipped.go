@@ -2,7 +2,10 @@ package secrets
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"cryptoserve/engine/fault"
@@ -33,7 +36,7 @@ func checkVersions(
 		}
 		if v == nil {
 			return fault.New(fault.NotFound, op, fmt.Sprintf("nothing was changed, because version %d does not exist or was "+
-				"erased; list the versions with 'cryptoserve secret show STORE/PATH'", number))
+				"erased; list the versions with 'cryptoserve secret show %s'", number, hintName(s.Store, s.Path)))
 		}
 
 		if err := check(v); err != nil {
@@ -60,6 +63,45 @@ func canSetDeleted(store *entity.SecretStore, s *entity.Secret, deleted bool) ve
 	}
 }
 
+// maxHintedVersions is the number of versions that an error names.
+const maxHintedVersions = 20
+
+// checkLatestIsMeant rejects a user's undeletion that names no version, if it would leave only earlier ones deleted.
+func (s *Service) checkLatestIsMeant(c *usecase.Call, tenant usecase.TenantView, secret *entity.Secret) error {
+	if isApplication(c) {
+		return nil
+	}
+
+	var deleted []string
+	for v := range tenant.SecretVersionsOf(secret.Store, secret.Path) {
+		if s.versionOf(v.Number, v).DeletedAt == 0 {
+			continue
+		}
+		if v.Number == secret.Current() {
+			return nil
+		}
+		deleted = append(deleted, strconv.FormatUint(uint64(v.Number), 10))
+	}
+	if len(deleted) == 0 {
+		return nil
+	}
+
+	newest := deleted[max(0, len(deleted)-maxHintedVersions):]
+	return fault.New(fault.Conflict, op, fmt.Sprintf("nothing was changed, because the latest version (%d) is not deleted; "+
+		"name the deleted versions that you need, as in 'cryptoserve secret undelete %s --versions %s'",
+		secret.Current(), hintName(secret.Store, secret.Path), strings.Join(newest, ",")))
+}
+
+var shellWord = regexp.MustCompile(`^\w[\w./:@+=,-]*$`)
+
+// hintName returns a secret's name for a suggested command, or a placeholder if a shell could misread the name.
+func hintName(store, path string) string {
+	if name := store + "/" + path; shellWord.MatchString(name) {
+		return name
+	}
+	return "STORE/PATH"
+}
+
 // canSchedule checks a destruction. A scheduled version keeps its date, so a request for another day would be skipped.
 func canSchedule(d Destruction, due time.Time) versionCheck {
 	return func(v *entity.SecretVersion) error {
@@ -79,13 +121,13 @@ func canCancel(store *entity.SecretStore, s *entity.Secret) versionCheck {
 			return nil
 		}
 		return fault.New(fault.Conflict, op, fmt.Sprintf("nothing was changed, because version %d is not scheduled for "+
-			"destruction; list the versions with 'cryptoserve secret show STORE/PATH'", v.Number))
+			"destruction; list the versions with 'cryptoserve secret show %s'", v.Number, hintName(v.Store, v.Path)))
 	}
 }
 
 func cancelFirst(v *entity.SecretVersion, state string) error {
 	return fault.New(fault.Conflict, op, fmt.Sprintf("nothing was changed, because version %d %s; recover it first with "+
-		"'cryptoserve secret cancel-destroy STORE/PATH --versions %[1]d'", v.Number, state))
+		"'cryptoserve secret cancel-destroy %s --versions %d'", v.Number, state, hintName(v.Store, v.Path), v.Number))
 }
 
 // checkRecoveryLasts rejects the recovery of pruned versions if the next write would prune them again. From cluster
@@ -110,5 +152,6 @@ func (s *Service) checkRecoveryLasts(tenant usecase.TenantView, secret *entity.S
 	}
 
 	return fault.NeedsVersion(op, "the next write would prune the version again, because keeping it beyond max_versions requires",
-		9, fmt.Sprintf("first run 'cryptoserve secret set STORE/PATH --max-versions %d'", kept+recovered+1))
+		9, fmt.Sprintf("first run 'cryptoserve secret set %s --max-versions %d'",
+			hintName(secret.Store, secret.Path), kept+recovered+1))
 }

@@ -1,6 +1,7 @@
 package secrets_test
 
 import (
+	"strings"
 	"testing"
 
 	"cryptoserve/engine/enginetest/testbed"
@@ -42,9 +43,57 @@ func TestUsersRequestSkipsNoVersion(t *testing.T) {
 	f.Check(s.DeleteSecretVersions(ctx, owner(), db, []uint32{3}))
 	f.Check(s.UndeleteSecretVersions(ctx, owner(), db, []uint32{2}))
 
+	destruction.Versions = []uint32{4}
+	f.write(db, "four")
+	f.Check(s.DeleteSecretVersions(ctx, owner(), db, destruction.Versions))
+	f.Check(f.destroy(owner(), destruction))
+	f.Check(s.DeleteSecretVersions(ctx, owner(), db, destruction.Versions))
+
 	// An application skips versions, as in Vault.
 	f.Check(s.UndeleteSecretVersions(ctx, f.app, db, []uint32{1, 3, 12}))
 	f.reads(3, "three")
+}
+
+func TestUndeleteWithoutVersionsNamesTheDeletedOnes(t *testing.T) {
+	f, ctx := newFixture(t), t.Context()
+	s := f.Engine.Secrets
+	for _, value := range []string{"one", "two", "three"} {
+		f.write(db, value)
+	}
+	f.Check(s.UndeleteSecretVersions(ctx, owner(), db, nil))
+
+	f.Check(s.DeleteSecretVersions(ctx, owner(), db, []uint32{1, 2, 3}))
+	f.Check(s.UndeleteSecretVersions(ctx, owner(), db, nil))
+	f.reads(3, "three")
+
+	err := s.UndeleteSecretVersions(ctx, owner(), db, nil)
+	f.fails(err, fault.Conflict)
+	wantHint(t, err, "undelete "+db.Store+"/"+db.Path+" --versions 1,2'")
+
+	f.Check(s.UndeleteSecretVersions(ctx, f.app, db, nil))
+	f.reads(1, secrets.ErrUnreadable)
+}
+
+func TestHintsNameTheSecret(t *testing.T) {
+	f, ctx := newFixture(t), t.Context()
+	s := f.Engine.Secrets
+	f.write(db, "one")
+	f.Check(f.destroy(testbed.Forced(owner()), secrets.Destruction{Versions: []uint32{1}, Reason: "leaked"}))
+
+	name := db.Store + "/" + db.Path
+	wantHint(t, s.DeleteSecretVersions(ctx, owner(), db, []uint32{2}), "show "+name+"'")
+	wantHint(t, s.DeleteSecretVersions(ctx, owner(), db, []uint32{1}), "cancel-destroy "+name+" --versions 1'")
+
+	spaced := secrets.Ref{Store: db.Store, Path: db.Path + " copy"}
+	f.write(spaced, "one")
+	wantHint(t, s.DeleteSecretVersions(ctx, owner(), spaced, []uint32{2}), "show STORE/PATH'")
+}
+
+func wantHint(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want an error with %q", err, want)
+	}
 }
 
 func TestRecoveredVersionIsNotPrunedAgain(t *testing.T) {
