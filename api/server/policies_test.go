@@ -51,6 +51,19 @@ var policyOperations = map[string]operation{
 	},
 }
 
+func TestOmittedEnforcementWeakensNoPolicy(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mustRun(enforcePolicy)
+
+	for _, member := range []string{"", `,"enforcement":null`, `,"enforcement":""`} {
+		f.run("PUT " + policyPath + ` {"expression":"true"` + member + "}") // either rejected or enforced
+		if stored := f.run("GET " + policyPath).body; !strings.Contains(string(stored), `"enforcement":"enforce"`) {
+			t.Errorf("after an update with %q, the policy is %s", member, stored)
+		}
+	}
+}
+
 // TestPolicyBodies sends values that have the right type but are invalid.
 func TestPolicyBodies(t *testing.T) {
 	t.Parallel()
