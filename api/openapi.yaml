@@ -13138,6 +13138,11 @@ components:
           description: >-
             Set while the user has a password that setup generated or another user set. Until the user changes it, they
             cannot request or approve anything under dual control, or add a passkey.
+        from_initial_password:
+          type: boolean
+          description: >-
+            Set if a user who had an initial password, or this mark, created the account, reset its password or issued
+            its credential. The account cannot request or approve anything under dual control, even after a password change.
         passkeys: { type: integer, minimum: 1, description: The number of registered passkeys. Absent if there are none. }
         issuer: { type: string, description: The issuer of the user's identity provider; empty for local users. }
         created_at: { type: string, format: date-time }

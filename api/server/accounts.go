@@ -54,7 +54,7 @@ func wireUser(u *entity.User) wire.User {
 	out := wire.User{
 		ID: u.ID, Name: u.Name, Email: u.Email, DisplayName: u.DisplayName, Roles: toStrings(u.Roles),
 		Status: u.Status.String(), HasPassword: u.Password != "", InitialPassword: u.InitialPassword,
-		Passkeys: len(u.Passkeys), Issuer: u.Issuer,
+		FromInitialPassword: u.FromInitialPassword(), Passkeys: len(u.Passkeys), Issuer: u.Issuer,
 		CreatedAt: formatUnixMilli(u.CreatedAt), Service: u.Service, Departed: u.Departed,
 	}
 	return out

@@ -117,3 +117,41 @@ func (u *User) Standing() string {
 	}
 	return u.Status
 }
+
+// ApprovalRestriction explains why an initial password keeps the user from requesting and approving, and how to fix
+// that. It returns "" if none does.
+func (u *User) ApprovalRestriction() string {
+	const (
+		restricted = " cannot request or approve under dual control"
+		derived    = restricted + ", because the account or its credential derives from another user's initial " +
+			"password; have that user run 'cryptoserve passwd' and then "
+	)
+
+	switch {
+	case u.FromInitialPassword && u.Service:
+		return u.Name + derived + "create a new service user"
+	case u.FromInitialPassword:
+		return u.Name + derived + "replace the account through a new invitation"
+	case u.InitialPassword:
+		return u.Name + restricted + " until they replace their initial password with 'cryptoserve passwd'"
+	default:
+		return ""
+	}
+}
+
+// InviteeRestriction is like ApprovalRestriction for the accounts that the user invites, and addresses the user.
+func (u *User) InviteeRestriction() string {
+	const restricted = "unless the invitee uses an identity provider, the new account cannot request or approve under " +
+		"dual control, because "
+
+	switch {
+	case u.FromInitialPassword:
+		return restricted + "yours derives from another user's initial password; have that user run " +
+			"'cryptoserve passwd' and then create the invitation"
+	case u.InitialPassword:
+		return restricted + "you still have an initial password; run 'cryptoserve passwd', which revokes this " +
+			"invitation, and then create a new one"
+	default:
+		return ""
+	}
+}

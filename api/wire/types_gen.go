@@ -3281,6 +3281,9 @@ type User struct {
 	// Set while the user has a password that setup generated or another user set. Until the user changes it, they
 	// cannot request or approve anything under dual control, or add a passkey.
 	InitialPassword bool `json:"initial_password,omitempty"`
+	// Set if a user who had an initial password, or this mark, created the account, reset its password or issued its
+	// credential. The account cannot request or approve anything under dual control, even after a password change.
+	FromInitialPassword bool `json:"from_initial_password,omitempty"`
 	// The number of registered passkeys. Absent if there are none.
 	Passkeys int `json:"passkeys,omitzero"`
 	// The issuer of the user's identity provider; empty for local users.

@@ -41,18 +41,6 @@ func changePasswordLink() link {
 	return link{Text: "Change password", URL: (&operation{name: "change-password"}).url("")}
 }
 
-// initialPasswordAlert asks a user who has an initial password to replace it. It returns nil for other users.
-func (v *request) initialPasswordAlert() *alert {
-	if !v.user.User.InitialPassword {
-		return nil
-	}
-
-	return &alert{Level: "warn", Buttons: []link{changePasswordLink()}, Lines: []string{
-		"Someone else has seen your password. Until you choose your own, you cannot request or approve anything under " +
-			"dual control, or add a passkey.",
-	}}
-}
-
 // passwordRedirect returns the page at which a user changes their password, or "" if the request is for that page.
 func (v *request) passwordRedirect() string {
 	page := changePasswordLink().URL

@@ -11,7 +11,7 @@ import (
 func approvalsPage(v *request) (*page, error) {
 	sections, err := clusterRequestSections(v)
 	if err != nil || !v.can(rbac.ListApprovals) {
-		return &page{Title: "Approvals", Sections: sections}, err
+		return &page{Title: "Approvals", Alert: v.initialPasswordAlert(), Sections: sections}, err
 	}
 	t := &table{
 		Columns: []string{"Operation", "Resource", "Status", "Requester", "Requested", "Expires"},
@@ -25,7 +25,8 @@ func approvalsPage(v *request) (*page, error) {
 	err = fillTable(v, t, v.api.AllApprovals, func(a *wire.Approval) []cell {
 		return []cell{linkCell(a.Act, "approvals", a.ID), text(a.Resource), stateCell(a.State), subjectCell(v, names, a.Requester), timeCell(a.CreatedAt), timeCell(a.ExpiresAt)}
 	})
-	return &page{Title: "Approvals", Sections: append(sections, section{Title: "Tenant requests", Table: t})}, err
+	sections = append(sections, section{Title: "Tenant requests", Table: t})
+	return &page{Title: "Approvals", Alert: v.initialPasswordAlert(), Sections: sections}, err
 }
 
 func approvalPage(v *request) (*page, error) {
@@ -39,6 +40,7 @@ func approvalPage(v *request) (*page, error) {
 	}
 	p := &page{
 		Title: a.Act + " " + a.Resource, Parent: &link{Text: "Approvals", URL: pageURL("approvals")},
+		Alert: v.initialPasswordAlert(),
 		Sections: []section{
 			{Text: approvalDetails(&a)},
 			{Facts: []fact{

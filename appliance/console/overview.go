@@ -123,7 +123,7 @@ func overviewPage(v *request) (*page, error) {
 		return nil, err
 	}
 	now := time.Now()
-	p := &page{Title: "Dashboard", Tiles: []tile{nodeTile(&o)}}
+	p := &page{Title: "Dashboard", Alert: v.initialPasswordAlert(), Tiles: []tile{nodeTile(&o)}}
 	var cluster *wire.Cluster
 	if v.can(rbac.ReadCluster) {
 		if c, err := v.api.Cluster(v.ctx); err == nil {

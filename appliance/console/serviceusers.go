@@ -43,10 +43,10 @@ var createServiceUserOperation = &operation{
 		}, nil
 	},
 	run: func(v *request, _ string, f formValues) (outcome, error) {
-		_, err := v.api.CreateUser(v.ctx, wire.CreateUserRequest{
+		created, err := v.api.CreateUser(v.ctx, wire.CreateUserRequest{
 			Name: f.text("name"), Roles: f.Values["roles"], Service: true,
 		})
-		return outcome{}, err
+		return outcome{sections: derivedAccountSections(&created)}, err
 	},
 }
 
@@ -69,10 +69,15 @@ var issueCredentialOperation = &operation{
 		issued, err := v.api.IssueCredential(v.ctx, id, wire.IssueCredentialRequest{
 			Label: f.text("label"), LifetimeSeconds: days * 24 * 60 * 60,
 		})
-		return outcome{sections: []section{{
+		if err != nil {
+			return outcome{}, err
+		}
+
+		token := section{
 			Text: []string{"Save this token in a file and pass the file to --token-file. It is shown only once."},
 			Code: &code{Label: "Token", Text: issued.Token},
-		}}}, err
+		}
+		return outcome{sections: append(newCredentialSections(v, id), token)}, nil
 	},
 }
 

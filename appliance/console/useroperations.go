@@ -27,7 +27,8 @@ var userOperations = []*operation{
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			made, err := v.api.CreateInvitation(v.ctx, wire.CreateInvitationRequest{Email: f.text("email"), Roles: f.Values["roles"]})
-			return outcome{sections: invitationSections(v, made.Code, made.ExpiresAt)}, err
+			warning := restrictionSections(v.user.User.InviteeRestriction())
+			return outcome{sections: append(warning, invitationSections(v, made.Code, made.ExpiresAt)...)}, err
 		},
 	},
 	{
@@ -62,7 +63,10 @@ var userOperations = []*operation{
 			return []field{{Name: "password", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters. The user changes it after signing in."}}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			return outcome{}, v.api.ResetPassword(v.ctx, id, wire.PasswordRequest{Password: f.Get("password")})
+			if err := v.api.ResetPassword(v.ctx, id, wire.PasswordRequest{Password: f.Get("password")}); err != nil {
+				return outcome{}, err
+			}
+			return outcome{sections: newCredentialSections(v, id)}, nil
 		},
 	},
 	userOperation("end-user-sessions", rbac.EndUserSessions, "user.sessions-end", "Revoke sessions", "Revoke all sessions of {}", "cryptoserve user end-sessions {}",

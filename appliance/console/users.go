@@ -38,6 +38,7 @@ func userPage(v *request) (*page, error) {
 	}
 	p := &page{
 		Title: u.Name, Parent: &link{Text: "Users", URL: pageURL("users")}, Lead: u.DisplayName,
+		Alert: restrictionAlert(u.ApprovalRestriction()),
 		Sections: []section{{Facts: []fact{
 			{"Status", stateCell(u.Standing())}, {"Roles", linkCell(listCell(u.Roles, "none").Text, "roles")}, {"Sign-in methods", listCell(signInMethods(&u), "none")}, {"Email", text(u.Email)}, {"Created", timeCell(u.CreatedAt)}, {"ID", mono(u.ID)},
 		}}},

@@ -77,5 +77,6 @@ user's requests.`,
 	cmd.Flags().StringVar(&req.Label, "label", "", "`text` that says where the credential is used")
 	cmd.Flags().DurationVar(&lifetime, "expires-in", 0, "lifetime of the credential, such as 90d (default: no expiry)")
 	o.registerOut(cmd)
+	cmd.RunE = a.notingRestriction(cmd.RunE)
 	return cmd
 }

@@ -19,6 +19,14 @@ const (
 )
 
 func userView(u wire.User) table {
+	view := accountView(u)
+	if u.ApprovalRestriction() != "" {
+		view = append(view, []any{"dual control", "cannot request or approve"})
+	}
+	return view
+}
+
+func accountView(u wire.User) table {
 	if u.Service {
 		return table{
 			{"id", u.ID}, {"name", u.Name}, {"type", "service user"}, {"email", u.Email}, {"roles", u.Roles},
@@ -28,6 +36,32 @@ func userView(u wire.User) table {
 	return table{
 		{"id", u.ID}, {"name", u.Name}, {"email", u.Email}, {"roles", u.Roles}, {"status", u.Standing()}, {"password", u.HasPassword}, {"passkeys", u.Passkeys},
 		{"identity provider", u.Issuer}, {"created", u.CreatedAt},
+	}
+}
+
+// explainedUserView is userView with a note on why the user cannot request or approve, if that is so.
+func (a *app) explainedUserView(u wire.User) table {
+	a.noteRestriction(u.ApprovalRestriction())
+	return userView(u)
+}
+
+func (a *app) noteRestriction(restriction string) {
+	if restriction != "" {
+		a.note("%s", stripControlChars(restriction))
+	}
+}
+
+// notingRestriction reports that the user in the first argument cannot request or approve with their new credential.
+func (a *app) notingRestriction(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if err := run(cmd, args); err != nil {
+			return err
+		}
+
+		read := withArg(byID(userID, (*client.Client).User), args[0])
+		u, _ := call(cmd.Context(), a, read) // the change has succeeded in any case
+		a.noteRestriction(u.ApprovalRestriction())
+		return nil
 	}
 }
 
@@ -77,7 +111,7 @@ directory is listed as departed.`,
 		}),
 		{
 			Use: "show USER", Short: "Show a user", Long: "Show a user's roles and login methods.\n\n" + usersHelp,
-			Example: "  cryptoserve user show alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).User), userView),
+			Example: "  cryptoserve user show alice", RunE: printResultOfArg(a, byID(userID, (*client.Client).User), a.explainedUserView),
 		},
 		{
 			Use: "roles USER ROLE...", Short: "Replace the roles of a user",
@@ -174,7 +208,7 @@ Issue it a credential with 'cryptoserve user credential create'.`,
 					return err
 				}
 			}
-			return callAndPrint(cmd.Context(), a, withArg((*client.Client).CreateUser, req), userView)
+			return callAndPrint(cmd.Context(), a, withArg((*client.Client).CreateUser, req), a.explainedUserView)
 		},
 	}
 	cmd.Flags().StringSliceVar(&req.Roles, "role", nil, rolesHelp)
@@ -201,7 +235,7 @@ func (a *app) userResetCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", newFileHelp)
-	cmd.RunE = a.notingUnmetRules(cmd.RunE)
+	cmd.RunE = a.notingUnmetRules(a.notingRestriction(cmd.RunE))
 	return a.requireConfirmation("user.password-reset", false, targetByLookup(userID), cmd)
 }
 
@@ -257,6 +291,9 @@ can use it within seven days to create an account with the given roles.`,
 					a.note("to accept it, run: cryptoserve invitation accept NAME --server %s",
 						stripControlChars(i.Server))
 				}
+
+				self, _ := call(cmd.Context(), a, (*client.Client).WhoAmI) // the invitation exists in any case
+				a.noteRestriction(self.User.InviteeRestriction())
 				return []byte(stripControlChars(i.Code) + "\n"), nil
 			})
 		},

@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"unicode"
@@ -158,7 +159,9 @@ func (s *Service) CreateUser(ctx context.Context, c *usecase.Call, spec UserSpec
 	if err != nil {
 		return nil, err
 	}
-	return u, nil
+
+	// The stored record also says who controls the account. It is missing if the user has already been deleted.
+	return cmp.Or(s.store.View().Tenant(c.Tenant()).User(u.ID), u), nil
 }
 
 // changeUser updates a user, provided that the caller is allowed to assign all of that user's roles. It returns the

@@ -1953,6 +1953,7 @@ class User(TypedDict):
     status: str
     has_password: bool
     initial_password: NotRequired[bool]
+    from_initial_password: NotRequired[bool]
     passkeys: NotRequired[int]
     issuer: str
     created_at: str
