@@ -116,7 +116,7 @@ func heldBackError(plan *manifest.Plan) error {
 
 	return &hintError{
 		err:  fmt.Errorf("%d change(s) %w, because they would restore access that was withdrawn outside 'apply'", n, errHeldBack),
-		hint: "remove them from the file or, to restore that access, apply it with --force",
+		hint: "remove them from the file; --force restores all of them, so first remove any key or binding that was stolen",
 	}
 }
 
