@@ -566,6 +566,8 @@ var extendedExamples = map[string]Command{
 	"ImportLegacy-scheduled": ImportLegacy{Tenant: tenantID, Masters: []keys.LegacyMaster{{Number: 2, DestroyAt: 1760086400009}}},
 	"CreateSession-unmanaged": func() Command {
 		c := example[CreateSession]()
+		c.Session.SeenAt, c.Session.Provider, c.Session.Source = 1760000000020, "corp", "192.0.2.1"
+		c.Session.Passkey, c.Session.IssuedBy, c.Session.Label = "passkey_0123456789abcdef", userID, "label"
 		c.Unmanaged = new(true)
 		return c
 	}(),
