@@ -13223,6 +13223,7 @@ components:
       required: [roles]
       properties:
         roles: { type: array, items: { type: string, maxLength: 64 } }
+        previous_roles: { type: array, items: { type: string, maxLength: 64 }, description: "The roles that the update is based on, in any order. If the user's roles have changed since, the request fails with a conflict. If empty or omitted, the update replaces whatever is stored." }
     PasswordRequest:
       type: object
       additionalProperties: false

@@ -127,8 +127,9 @@ var settingsTypes = map[string]settingsType{
 
 	// Grants.
 	"entity.Grant": {
-		other:     "Context",
-		notCopies: "devnode.populate state.updatedAdminRevocations diff.prefixPermissions applications.Service.buildRegistration",
+		other: "Context Unreviewed",
+		notCopies: "devnode.populate state.updatedAdminRevocations diff.prefixPermissions applications.Service.buildRegistration " +
+			"grantspec.onNamedKeys",
 	},
 	"entity.PrefixGrant":   {notCopies: "devnode.writeVaultToken devnode.tokenApplicationSpec"},
 	"entity.SecretGrant":   {},

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -184,6 +185,29 @@ func Put(list []Spec, s Spec) []Spec {
 
 // Limits records which limits of a grant a user has named.
 type Limits struct{ Records, Bytes, MaxKeys bool }
+
+// Any reports whether a limit is named.
+func (l Limits) Any() bool { return l != Limits{} }
+
+// CheckWindow returns an error if Regrant would shorten the window of a budget limit that is not named, and so loosen it.
+func CheckWindow(list []Spec, s Spec, named Limits) error {
+	i := Index(list, s.Name)
+	if i < 0 || list[i].Budget == nil || s.Budget == nil {
+		return nil
+	}
+
+	const format = "a shorter window would loosen the limit of %d %s in %d s"
+	switch stored := list[i].Budget; {
+	case s.Budget.Seconds >= stored.Seconds:
+		return nil
+	case stored.Records != 0 && !named.Records:
+		return fmt.Errorf(format, stored.Records, "records", stored.Seconds)
+	case stored.Bytes != 0 && !named.Bytes:
+		return fmt.Errorf(format, stored.Bytes, "bytes", stored.Seconds)
+	default:
+		return nil
+	}
+}
 
 // Regrant is like Put, but an existing grant keeps the limits that are not named.
 func Regrant(list []Spec, s Spec, named Limits) []Spec {

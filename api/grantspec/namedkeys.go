@@ -2,6 +2,7 @@ package grantspec
 
 import (
 	"slices"
+	"strings"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/record/entity"
@@ -28,7 +29,8 @@ func Repeats(app *wire.Application, named []Spec) bool {
 }
 
 // Confirm extends the permissions in named to named keys, if the user is an administrator who repeats a grant of the
-// application. list holds the application's next grants, and is changed in place.
+// application without removing a permission. list holds the application's next grants, and is changed in place. named
+// must omit the grants for which the user has named a limit: restricting a grant does not confirm it.
 func Confirm(list []Spec, app *wire.Application, named []Spec, user *wire.User) {
 	if !slices.Contains(user.Roles, string(entity.Admin)) && !slices.Contains(user.Roles, string(entity.Owner)) {
 		return
@@ -37,14 +39,39 @@ func Confirm(list []Spec, app *wire.Application, named []Spec, user *wire.User) 
 	for _, g := range app.Grants {
 		i := Index(list, g.Context)
 		j := Index(named, g.Context)
-		alreadyOwn := g.NamedKeys == "" && app.CreatedBy == user.ID
-		if i < 0 || j < 0 || alreadyOwn {
+		if i < 0 || j < 0 || removesPermission(g, list[i]) {
 			continue
 		}
 
-		stored := entity.Grant{Encrypt: g.Encrypt, Decrypt: g.Decrypt, NamedKeys: entity.KeyCoverage(g.NamedKeys)}
-		encrypt, decrypt := stored.OnNamedKeys()
+		encrypt, decrypt := onNamedKeys(g)
 		next := entity.Grant{Encrypt: list[i].Encrypt, Decrypt: list[i].Decrypt}
 		list[i].NamedKeys = string(next.CoverageOf(encrypt || named[j].Encrypt, decrypt || named[j].Decrypt))
 	}
+}
+
+func removesPermission(stored wire.Grant, next Spec) bool {
+	return stored.Encrypt && !next.Encrypt || stored.Decrypt && !next.Decrypt || stored.Compromised && !next.Compromised
+}
+
+func onNamedKeys(g wire.Grant) (encrypt, decrypt bool) {
+	return entity.Grant{Encrypt: g.Encrypt, Decrypt: g.Decrypt, NamedKeys: entity.KeyCoverage(g.NamedKeys)}.OnNamedKeys()
+}
+
+// Extensions returns a sentence for each grant that excluded named keys before an update, and has gained a permission on them.
+func Extensions(before, after *wire.Application) (sentences []string) {
+	for _, old := range before.Grants {
+		i := slices.IndexFunc(after.Grants, func(g wire.Grant) bool { return g.Context == old.Context })
+		if i < 0 || !entity.KeyCoverage(old.NamedKeys).Limited() {
+			continue
+		}
+
+		hadEncrypt, hadDecrypt := onNamedKeys(old)
+		encrypt, decrypt := onNamedKeys(after.Grants[i])
+		gained := Spec{Encrypt: encrypt && !hadEncrypt, Decrypt: decrypt && !hadDecrypt}.Permissions()
+		if len(gained) > 0 {
+			sentences = append(sentences, "The grant for "+old.Context+" now allows "+strings.Join(gained, " and ")+
+				" with the context's named keys.")
+		}
+	}
+	return sentences
 }

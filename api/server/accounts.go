@@ -188,7 +188,7 @@ func (s *Server) deleteUser(x *exchange, in *wire.DeleteUserRequest) error {
 
 func (s *Server) setUserRoles(x *exchange, in *wire.RolesRequest) error {
 	return x.respondUser(s.config.Engine.Users.SetUserRoles(x.r.Context(), &x.call, x.params.ByName("user"),
-		parseRoles(in.Roles)))
+		parseRoles(in.Roles), parseRoles(in.PreviousRoles)...))
 }
 
 func setUserDisabled(disabled bool) handler {

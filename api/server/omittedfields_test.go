@@ -86,7 +86,7 @@ var updateRequests = map[string]struct {
 	"setIssuerKeys":     {wire.SetIssuerKeysRequest{}, "jwks discovery"},
 	"setKeyMinimum":     {wire.MinimumVersion{}, "version warning force"},
 	"setKeyRotation":    {wire.KeyRotation{}, "days"},
-	"setUserRoles":      {wire.RolesRequest{}, "roles"},
+	"setUserRoles":      {wire.RolesRequest{}, "roles previous_roles"},
 }
 
 var updateName = regexp.MustCompile(`^(change|configure|set|update)[A-Z]`)

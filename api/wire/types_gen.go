@@ -3361,6 +3361,9 @@ type CreateUserRequest struct {
 // RolesRequest is the request body of PUT /api/v1/users/{user}/roles.
 type RolesRequest struct {
 	Roles []string `json:"roles"`
+	// The roles that the update is based on, in any order. If the user's roles have changed since, the request fails
+	// with a conflict. If empty or omitted, the update replaces whatever is stored.
+	PreviousRoles []string `json:"previous_roles,omitempty"`
 }
 
 // PasswordRequest is the request body of POST /api/v1/users/{user}/password.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
@@ -99,7 +100,7 @@ func recommendationButtons(v *request, c *wire.ContextDetail) []link {
 
 // recommendedChange returns the request that switches a context to its recommended algorithm, and its effects.
 func recommendedChange(v *request, name string) (in wire.ChangeContextRequest, effects []string, err error) {
-	c, err := v.api.Context(v.ctx, name)
+	c, err := editedContext(v, name)
 	if err != nil {
 		return in, nil, err
 	}
@@ -129,10 +130,15 @@ var applyRecommendationOperation = &operation{
 	},
 	fields: forceLookupsFields,
 	run: func(v *request, name string, f formValues) (outcome, error) {
+		c, err := editedContext(v, name)
+		if err != nil {
+			return outcome{}, err
+		}
+
 		in, _, err := recommendedChange(v, name)
 		if err == nil {
 			in.Force = f.forced()
-			_, err = v.api.ChangeContext(v.ctx, name, in)
+			_, err = v.api.ChangeContext(client.WithBase(v.ctx, c.Context), name, in)
 		}
 		return outcome{}, err
 	},

@@ -31,3 +31,7 @@ func editedPolicy(v *request, name string) (wire.Policy, error) {
 func editedSecret(v *request, name string) (wire.SecretMetadata, error) {
 	return readEdited(v, func(context.Context) (wire.SecretMetadata, error) { return secretMetadata(v, name) })
 }
+
+func editedUser(v *request, id string) (wire.User, error) {
+	return readEdited(v, func(ctx context.Context) (wire.User, error) { return v.api.User(ctx, id) })
+}

@@ -131,17 +131,22 @@ var grantOperation = &operation{
 		if err := g.Check(); err != nil {
 			return outcome{}, &fieldError{"may", "must fit the kind of grant: " + err.Error()}
 		}
-		return outcome{}, regrant(v, id, g, f)
+		return regrant(v, id, g, f)
 	},
 }
 
 var keptQuotaHelp = "If empty, an existing grant keeps its quota, and a new one gets " + strconv.Itoa(grantspec.DefaultMaxKeys) + "."
 
 // regrant sets the permissions of a grant, and the limits that the form names.
-func regrant(v *request, id string, g grantspec.Spec, f formValues) error {
+func regrant(v *request, id string, g grantspec.Spec, f formValues) (outcome, error) {
 	removed := f.checked("remove_budget")
 	named := grantspec.Limits{Records: removed, Bytes: removed, MaxKeys: f.text("max_keys") != ""}
-	return changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Regrant(list, g, named) }, g)
+	edit := func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Regrant(list, g, named) }
+
+	if named.Any() {
+		return changeGrants(v, id, edit)
+	}
+	return changeGrants(v, id, edit, g)
 }
 
 // grantName removes the spaces around a typed name, unless they end the path of an existing secret.
@@ -183,7 +188,7 @@ var signingGrantOperation = &operation{
 		if err := g.Check(); err != nil {
 			return outcome{}, &fieldError{"context", "is not valid: " + err.Error()}
 		}
-		return outcome{}, regrant(v, id, g, f)
+		return regrant(v, id, g, f)
 	},
 }
 
@@ -198,32 +203,35 @@ var revokeGrantOperation = &operation{
 	returnURL: func(target string) string { id, _, _ := strings.Cut(target, "/"); return applicationURL(id) },
 	run: func(v *request, target string, _ formValues) (outcome, error) {
 		id, name, _ := strings.Cut(target, "/")
-		return outcome{}, changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Remove(list, name) })
+		return changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Remove(list, name) })
 	},
 }
 
 // changeGrants applies edit to an application's grants. The API rejects the update if the application was modified
-// concurrently. granted lists those that the user has named.
-func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec.Spec, granted ...grantspec.Spec) error {
+// concurrently. granted lists those that the user has named without a limit.
+func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec.Spec, granted ...grantspec.Spec) (outcome, error) {
 	a, err := v.api.Application(v.ctx, id)
 	if err != nil {
-		return err
+		return outcome{}, err
 	}
 	grants := edit(grantspec.Of(&a))
 	if err := grantspec.Resolve(v.ctx, grants, v.api.SplitSecretName); err != nil {
-		return err
+		return outcome{}, err
 	}
 
 	if grantspec.Repeats(&a, granted) {
 		me, err := v.api.WhoAmI(v.ctx)
 		if err != nil {
-			return err
+			return outcome{}, err
 		}
 		grantspec.Confirm(grants, &a, granted, &me.User)
 	}
 
 	req := grantspec.Change(a.Team, a.Description, grantspec.Of(&a), grants)
 	req.Revision = a.Revision
-	_, err = v.api.ChangeApplication(client.WithBase(v.ctx, a), id, req)
-	return err
+	changed, err := v.api.ChangeApplication(client.WithBase(v.ctx, a), id, req)
+	if extended := grantspec.Extensions(&a, &changed); len(extended) > 0 {
+		return outcome{sections: []section{{Text: extended}}}, nil
+	}
+	return outcome{}, err
 }

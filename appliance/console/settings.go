@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
@@ -141,6 +142,8 @@ func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
+	ctx := client.WithBase(v.ctx, s)
+
 	numbers := map[string]int{}
 	for name := range f.Values {
 		if name == "reason" || name == "plan" || name == passkeyRoles || name == operatorScope || name == transitFormat {
@@ -166,7 +169,7 @@ func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 	if v.user.PasskeyAddress != "" {
 		s.PasskeyRoles = append([]string{}, f.Values[passkeyRoles]...) // non-nil, so an empty list clears the setting
 	}
-	changed, err := v.api.ChangeSettings(v.ctx, wire.ChangeSettingsRequest{Settings: s, Reason: f.text("reason")})
+	changed, err := v.api.ChangeSettings(ctx, wire.ChangeSettingsRequest{Settings: s, Reason: f.text("reason")})
 	return outcome{approval: changed.Approval}, err
 }
 

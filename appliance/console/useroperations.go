@@ -42,14 +42,19 @@ var userOperations = []*operation{
 		name: "user-roles", permission: rbac.ChangeRoles, label: "Edit roles", title: "Edit the roles of {}", button: "Save", targetName: userName, returnURL: userURL,
 		command: "cryptoserve user roles {} ROLE...", notice: "The roles were saved and apply on all nodes.",
 		fields: func(v *request, id string) ([]field, error) {
-			u, err := v.api.User(v.ctx, id)
+			u, err := editedUser(v, id)
 			if err != nil {
 				return nil, err
 			}
 			return []field{{Name: "roles", Label: "Roles", Kind: multiSelectField, Choices: roleChoices(v, u.Roles)}}, nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			_, err := v.api.SetUserRoles(v.ctx, id, wire.RolesRequest{Roles: f.Values["roles"]})
+			u, err := editedUser(v, id)
+			if err != nil {
+				return outcome{}, err
+			}
+
+			_, err = v.api.SetUserRoles(v.ctx, id, wire.RolesRequest{Roles: f.Values["roles"], PreviousRoles: u.Roles})
 			if err != nil {
 				return outcome{}, err
 			}

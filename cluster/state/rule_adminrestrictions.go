@@ -139,3 +139,22 @@ func updatedAdminRevocations(already, before, after []entity.Grant) []entity.Gra
 	}
 	return list
 }
+
+// markUnreviewedGrants keeps the evidence that a developer may have added grants that cover named keys. It must be called
+// before a user's applications pass to an administrator, by a hand-over or a promotion.
+func markUnreviewedGrants(txn *memdb.Txn, u *entity.User) {
+	if !since9(txn) || u.Administers() {
+		return
+	}
+
+	for _, a := range applicationsOf(txn, u) {
+		grants := slices.Clone(a.Grants)
+		for i, g := range grants {
+			grants[i].Unreviewed = g.Unreviewed || g.NamedKeys == entity.CoverageUnmarked
+		}
+
+		if !sameGrants(grants, a.Grants) {
+			amend(txn, tableApplications, a, func(n *entity.Application) { n.Grants = grants })
+		}
+	}
+}

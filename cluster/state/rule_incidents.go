@@ -147,6 +147,7 @@ func containUser(txn *memdb.Txn, c command.ContainUser) command.Outcome {
 	revokeCredentials(txn, credential.ForUser(credentialsIn(txn), u, options), c.NotBefore)
 
 	if heir != nil {
+		markUnreviewedGrants(txn, u)
 		for _, a := range applicationsOf(txn, u) {
 			next := *a
 			next.CreatedBy = heir.ID

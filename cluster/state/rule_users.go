@@ -80,9 +80,15 @@ func setUserRoles(txn *memdb.Txn, c command.SetUserRoles) command.Outcome {
 		return userNotFound
 	case !entity.ValidRoles(c.Roles):
 		return rejection(fault.Malformed, "the roles are not valid")
+	case len(c.Before) > 0 && !slices.Equal(c.Before, u.Roles):
+		return rejection(fault.Conflict, "the user's roles were changed concurrently; read the user again and retry")
 	}
 	if out := checkLastRoleHolder(txn, u, c.Roles...); out.Refused != 0 {
 		return out
+	}
+
+	if promoted := (entity.User{Roles: c.Roles}); promoted.Administers() {
+		markUnreviewedGrants(txn, u)
 	}
 
 	changeUser(txn, u, func(n *entity.User) { n.Roles = c.Roles })

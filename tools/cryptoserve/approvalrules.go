@@ -34,7 +34,7 @@ COUNT if it is lower, because it protects the other rules.`,
 				if s.Approvals, err = withRule(s.Approvals, args[0], count); err != nil {
 					return none, err
 				}
-				return c.ChangeSettings(ctx, wire.ChangeSettingsRequest{Settings: s, Reason: reason})
+				return c.ChangeSettings(client.WithBase(ctx, s), wire.ChangeSettingsRequest{Settings: s, Reason: reason})
 			}
 			return callWithApproval(cmd.Context(), a, change, settingsView)
 		},

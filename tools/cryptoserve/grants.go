@@ -45,8 +45,8 @@ func budgetText(b *wire.GrantBudget) string {
 	}
 }
 
-// changeGrants applies edit to an application's grants. granted lists those that the user has named. A concurrent update
-// causes a conflict error.
+// changeGrants applies edit to an application's grants. granted lists those that the user has named without a limit. A
+// concurrent update causes a conflict error.
 func (a *app) changeGrants(
 	cmd *cobra.Command, named string, edit func([]grantspec.Spec) ([]grantspec.Spec, error), granted ...grantspec.Spec,
 ) error {
@@ -73,7 +73,11 @@ func (a *app) changeGrants(
 
 		req := grantspec.Change(p.Team, p.Description, grantspec.Of(&p), grants)
 		req.Revision = p.Revision
-		return c.ChangeApplication(client.WithBase(ctx, p), id, req)
+		changed, err := c.ChangeApplication(client.WithBase(ctx, p), id, req)
+		for _, sentence := range grantspec.Extensions(&p, &changed) {
+			a.note("%s", sentence)
+		}
+		return changed, err
 	}
 	return callAndPrint(cmd.Context(), a, withArg(byID(applicationID, change), named), a.applicationView)
 }
@@ -88,7 +92,7 @@ func (a *app) appGrantCommand() *cobra.Command {
 		Long: `Allow an application to encrypt and decrypt in each context. If you name permissions with
 flags, it gets only those. Without --add, they replace the permissions of an existing grant
 with the same name. That grant keeps its budget and key limit unless a flag changes them;
---budget-seconds 0 removes the budget.
+--budget-seconds 0 removes the budget. To shorten its window, specify each of its limits.
 
 Instead of CONTEXT, administrators can specify:
 
@@ -102,7 +106,7 @@ Instead of CONTEXT, administrators can specify:
 signing keys and storing certificates, and labeling and deleting those, but not signing.
 
 A grant that a developer adds does not cover the context's named keys, until an
-administrator repeats it.
+administrator repeats it without naming a limit or removing a permission.
 
 Only administrators can use --manage-signing, --compromised or the budget flags.`,
 		Example: `  cryptoserve app grant app_shop_0123456789abcdef user-pii --encrypt
@@ -123,7 +127,13 @@ Only administrators can use --manage-signing, --compromised or the budget flags.
 			if err != nil {
 				return err
 			}
-			return a.changeGrants(cmd, args[0], putGrants(added, add, namedLimits(cmd, budget)), added...)
+
+			limits := namedLimits(cmd, budget)
+			edit := putGrants(cmd, added, add, limits)
+			if limits.Any() {
+				return a.changeGrants(cmd, args[0], edit)
+			}
+			return a.changeGrants(cmd, args[0], edit, added...)
 		},
 	}
 	flags := cmd.Flags()
@@ -200,7 +210,9 @@ func namedLimits(cmd *cobra.Command, budget wire.GrantBudget) grantspec.Limits {
 }
 
 // putGrants returns an edit that replaces the permissions of the grants with the same names, or extends them if add is set.
-func putGrants(grants []grantspec.Spec, add bool, named grantspec.Limits) func([]grantspec.Spec) ([]grantspec.Spec, error) {
+func putGrants(
+	cmd *cobra.Command, grants []grantspec.Spec, add bool, named grantspec.Limits,
+) func([]grantspec.Spec) ([]grantspec.Spec, error) {
 	put := func(list []grantspec.Spec, g grantspec.Spec) []grantspec.Spec {
 		return grantspec.Regrant(list, g, named)
 	}
@@ -209,6 +221,9 @@ func putGrants(grants []grantspec.Spec, add bool, named grantspec.Limits) func([
 	}
 	return func(list []grantspec.Spec) ([]grantspec.Spec, error) {
 		for _, g := range grants {
+			if err := grantspec.CheckWindow(list, g, named); err != nil {
+				return nil, commandUsageError(cmd, "grant %q: %v; specify both --budget-records and --budget-bytes", g.Name, err)
+			}
 			list = put(list, g)
 		}
 		return list, nil
@@ -216,7 +231,7 @@ func putGrants(grants []grantspec.Spec, add bool, named grantspec.Limits) func([
 }
 
 func checkGrant(cmd *cobra.Command, g grantspec.Spec) error {
-	namesLimit := namedLimits(cmd, wire.GrantBudget{}) != grantspec.Limits{}
+	namesLimit := namedLimits(cmd, wire.GrantBudget{}).Any()
 	if add, _ := cmd.Flags().GetBool("add"); add && namesLimit {
 		return commandUsageError(cmd, "--add keeps existing limits; omit it to set a budget or --max-keys")
 	}

@@ -50,7 +50,7 @@ func planRequestedAdoption(f *Facts, v *keys.Version) *Plan {
 	}}
 	p := a.plan()
 	p.Effects = append(p.Effects, effect("The key pair becomes version %d of key %s in context %s, which is granted to %s.",
-		v.Number, v.KeyName, v.Context, countAndList(f.grantedApplications(v.Context, anyGrant), "application", "applications")))
+		v.Number, v.KeyName, v.Context, countAndList(f.versionApplications(v, anyGrant), "application", "applications")))
 	return p
 }
 

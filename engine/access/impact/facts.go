@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/engine/access/loss"
+	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
@@ -142,6 +143,33 @@ func (f *Facts) grantedApplications(context string, may func(entity.Grant) bool)
 		}
 	}
 	return list
+}
+
+// keyApplications is like grantedApplications for a named key. The key need not exist yet.
+func (f *Facts) keyApplications(context, key string, may func(entity.Grant) bool) []string {
+	creator := ""
+	if k := f.Tenant.NamedKey(key); k != nil {
+		creator = k.CreatedBy
+	}
+
+	var list []string
+	for _, a := range f.Tenant.ContextGrantees(context) {
+		covered := a.ForNamedKey(creator)
+		subject := &rbac.Subject{Kind: rbac.KindApplication, ID: a.ID, Tenant: a.Tenant}
+		g, _ := covered.EffectiveGrant(context)
+		if rbac.ApplicationMay(subject, covered, rbac.ListSigningObjects, context) && may(g) { // any permission allows listing
+			list = append(list, a.Name)
+		}
+	}
+	return list
+}
+
+// versionApplications is like grantedApplications for a version of a context's key or of a named key.
+func (f *Facts) versionApplications(v *keys.Version, may func(entity.Grant) bool) []string {
+	if v.KeyName == "" {
+		return f.grantedApplications(v.Context, may)
+	}
+	return f.keyApplications(v.Context, v.KeyName, may)
 }
 
 // countApplications returns the number of applications of a tenant, as text.

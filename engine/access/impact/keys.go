@@ -29,7 +29,7 @@ var keyOperations = []Operation{
 	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		return slices.Concat([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
 			"The key is available to %s.",
-			countAndList(f.grantedApplications(k.Context, anyGrant), "application", "applications"))},
+			countAndList(f.keyApplications(k.Context, k.Name, anyGrant), "application", "applications"))},
 			f.lastUseEffects(f.Tenant.NamedKeyVersions(k.Name)), f.keyCallerEffects("key:"+k.Name))
 	})},
 	{Action: rbac.SetMinimumVersion, plan: onMinimum(onKey(func(f *Facts, k *keys.NamedKey) []Effect {
@@ -49,7 +49,7 @@ var keyOperations = []Operation{
 			"It can still verify. This cannot be undone.")}
 	})},
 	{Action: rbac.CompromiseVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
-		exempt := f.grantedApplications(v.Context, func(g entity.Grant) bool { return g.Decrypt && g.Compromised })
+		exempt := f.versionApplications(v, func(g entity.Grant) bool { return g.Decrypt && g.Compromised })
 		return slices.Concat([]Effect{
 			effect("Only applications that are allowed to use compromised versions can still decrypt or verify "+
 				"data with this version: %s. This cannot be undone.",

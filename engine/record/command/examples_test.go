@@ -597,6 +597,11 @@ var extendedExamples = map[string]Command{
 		c.TeamBefore, c.DescriptionBefore = new("web"), new("a demo")
 		return c
 	}(),
+	"SetUserRoles-before": func() Command {
+		c := example[SetUserRoles]()
+		c.Before = []entity.Role{entity.Viewer}
+		return c
+	}(),
 	"PutPolicy-replaces": func() Command {
 		c := example[PutPolicy]()
 		c.Replaces = 3

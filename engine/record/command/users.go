@@ -8,6 +8,8 @@ type SetUserRoles struct {
 	Tenant string        `cbor:"1,keyasint"`
 	User   string        `cbor:"2,keyasint"`
 	Roles  []entity.Role `cbor:"3,keyasint"`
+	// Before, if not empty, must hold the user's current roles.
+	Before []entity.Role `cbor:"4,keyasint,omitempty" since:"9"`
 }
 
 // SetUserStatus enables or disables a user. Disabling revokes the user's sessions and approved device logins, as do

@@ -30,6 +30,7 @@ var fields = []struct {
 	{entity.Invitation{}, "Hash", "ID Tenant Email CreatedBy CreatedAt"},
 	{entity.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
 		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy OnlyRestored " +
+		"Grants.Unreviewed RevokedByAdmin.Unreviewed " +
 		"RevokedByAdmin.NamedKeys Overlap.Since Overlap.PublicKey Overlap.Certificate DisabledByManifest Withdrawn"},
 	{entity.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
 	{entity.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},

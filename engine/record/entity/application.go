@@ -17,6 +17,9 @@ type Grant struct {
 	Compromised bool `cbor:"5,keyasint,omitempty"`
 	// NamedKeys limits the permissions on the context's named keys.
 	NamedKeys KeyCoverage `cbor:"6,keyasint,omitempty" since:"9"`
+	// Unreviewed records that a developer may have added the permissions on named keys, where the other fields and the
+	// application's creator no longer show it. It does not affect access.
+	Unreviewed bool `cbor:"7,keyasint,omitempty" since:"9"`
 }
 
 // Application is a machine client. It authenticates with a client certificate or with access tokens signed by its own

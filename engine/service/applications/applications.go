@@ -176,7 +176,7 @@ func (s *Service) CreateApplication(ctx context.Context, c *usecase.Call, spec A
 			return nil, err
 		}
 		app = s.newApplication(c.Subject.Tenant, user, &spec)
-		grants, err := s.coverGrants(user, app.CreatedBy, spec.Grants, nil)
+		grants, err := s.coverGrants(user, app, spec.Grants, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -325,7 +325,7 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 			change.Before = app.Grants
 		}
 		change.Before = withStoredCoverage(change.Before, app.Grants)
-		if change.Grants, err = s.coverGrants(user, app.CreatedBy, change.Grants, change.Before); err != nil {
+		if change.Grants, err = s.coverGrants(user, app, change.Grants, change.Before); err != nil {
 			return nil, err
 		}
 

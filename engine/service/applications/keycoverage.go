@@ -12,9 +12,9 @@ import (
 
 // This file decides which permissions of a grant extend to named keys; see entity.KeyCoverage.
 
-// coverGrants returns the grants with the coverage that they get when a user stores them in place of "before". creator is
-// the ID of the user who created the application. A nil user stands for the appliance itself.
-func (s *Service) coverGrants(user *entity.User, creator string, grants, before []entity.Grant) ([]entity.Grant, error) {
+// coverGrants returns the grants with the coverage that they get when a user stores them in an application, in place of
+// "before". A nil user stands for the appliance itself.
+func (s *Service) coverGrants(user *entity.User, app *entity.Application, grants, before []entity.Grant) ([]entity.Grant, error) {
 	if user == nil {
 		return grants, nil
 	}
@@ -33,6 +33,11 @@ func (s *Service) coverGrants(user *entity.User, creator string, grants, before 
 			return nil, err
 		}
 
+		unreviewed := isUnreviewed(tenant, app, old) && staysUnreviewed(user, old, g, coverage)
+		if unreviewed && coverage == entity.CoversAll {
+			coverage = entity.CoverageUnmarked
+		}
+
 		if !view.Cluster().Since9() {
 			if err := checkUnmarked(tenant, user, g.Context, coverage); err != nil {
 				return nil, err
@@ -41,16 +46,33 @@ func (s *Service) coverGrants(user *entity.User, creator string, grants, before 
 		}
 
 		// Only an application that a developer can edit needs to record that a grant is an administrator's.
-		if coverage == entity.CoversAll && old.NamedKeys != entity.CoversAll && !allowsSelfService(tenant, creator) {
+		if coverage == entity.CoversAll && old.NamedKeys != entity.CoversAll && !mayBeDevelopers(tenant, app) {
 			coverage = entity.CoverageUnmarked
 		}
+
 		covered[i].NamedKeys = coverage
+		covered[i].Unreviewed = unreviewed && (old.Unreviewed || coverage.Limited())
 	}
 	return covered, nil
 }
 
-// nextCoverage returns the coverage of a grant that replaces old, which is the zero value for a new grant. A request that
-// omits or repeats the stored coverage changes it only for the permissions that an administrator adds.
+// staysUnreviewed reports whether a grant that gets the given coverage keeps one of its old permissions on named keys,
+// without an administrator stating a new coverage.
+func staysUnreviewed(user *entity.User, old, next entity.Grant, coverage entity.KeyCoverage) bool {
+	stated := next.NamedKeys != entity.CoverageUnmarked && next.NamedKeys != old.NamedKeys
+	if stated && user.Administers() {
+		return false
+	}
+
+	next.NamedKeys = coverage
+	hadEncrypt, hadDecrypt := old.OnNamedKeys()
+	encrypt, decrypt := next.OnNamedKeys()
+	return hadEncrypt && encrypt || hadDecrypt && decrypt
+}
+
+// nextCoverage returns the coverage of a grant that replaces old, which is the zero value for a new grant. A coverage that
+// an administrator sends is stored, even if it equals the old one. A developer can only reduce it. If it is omitted, or
+// a developer repeats it, it changes only for the permissions that an administrator adds.
 func nextCoverage(user *entity.User, old, next entity.Grant) (entity.KeyCoverage, error) {
 	hadEncrypt, hadDecrypt := old.OnNamedKeys()
 	addsEncrypt := next.Encrypt && !old.Encrypt
@@ -60,12 +82,13 @@ func nextCoverage(user *entity.User, old, next entity.Grant) (entity.KeyCoverage
 	if next.NamedKeys != entity.CoverageUnmarked && !repeated {
 		encrypt, decrypt := next.OnNamedKeys()
 		gains := encrypt && !hadEncrypt || decrypt && !hadDecrypt
-		confirms := next.NamedKeys == entity.CoversAll && old.NamedKeys == entity.CoverageUnmarked
+		coverage := next.CoverageOf(encrypt, decrypt)
+		confirms := coverage == entity.CoversAll && old.NamedKeys == entity.CoverageUnmarked
 		if (gains || confirms) && !user.Administers() {
 			return "", fault.New(fault.Forbidden, "engine.application", "only administrators may extend a grant to named "+
 				"keys; ask an administrator to run 'cryptoserve app grant APPLICATION "+next.Context+" --add'")
 		}
-		return next.CoverageOf(encrypt, decrypt), nil
+		return coverage, nil
 	}
 
 	encrypt := hadEncrypt || addsEncrypt && user.Administers()
@@ -104,7 +127,10 @@ func withStoredCoverage(seen, stored []entity.Grant) []entity.Grant {
 			g.NamedKeys = g.CoverageOf(g.OnNamedKeys())
 		}
 
-		current := grantFor(stored, g.Context).NamedKeys
+		storedGrant := grantFor(stored, g.Context)
+		completed[i].Unreviewed = storedGrant.Unreviewed // callers never see it
+
+		current := storedGrant.NamedKeys
 		if !g.NamedKeys.Limited() && !current.Limited() { // both cover every permission
 			g.NamedKeys = current
 		}
@@ -119,14 +145,30 @@ func grantFor(grants []entity.Grant, contextName string) entity.Grant {
 	return g
 }
 
-// allowsSelfService reports whether an application's creator is, or may have been, a developer.
-func allowsSelfService(tenant usecase.TenantView, creator string) bool {
-	if creator == "" {
+// isUnreviewed reports whether a developer may have added a grant's permissions on named keys, and no administrator has
+// confirmed them.
+func isUnreviewed(tenant usecase.TenantView, app *entity.Application, g entity.Grant) bool {
+	if encrypt, decrypt := g.OnNamedKeys(); !encrypt && !decrypt {
 		return false
 	}
 
-	u := tenant.User(creator)
-	return u == nil || !u.Administers()
+	c := tenant.Context(g.Context)
+	mayHaveBeenSelfService := c != nil && (c.SelfService || c.Revision > 0)
+	unmarked := g.NamedKeys == entity.CoverageUnmarked
+	return mayHaveBeenSelfService && (g.Unreviewed || unmarked && mayBeDevelopers(tenant, app))
+}
+
+// mayBeDevelopers reports whether an application is, or may have been, a developer's. The issuers of its credentials
+// outlast a hand-over.
+func mayBeDevelopers(tenant usecase.TenantView, app *entity.Application) bool {
+	return slices.ContainsFunc([]string{app.CreatedBy, app.KeyIssuedBy, app.CertificateIssuedBy}, func(id string) bool {
+		if id == "" || id == entity.ByAppliance {
+			return false
+		}
+
+		u := tenant.User(id)
+		return u == nil || !u.Administers()
+	})
 }
 
 // unreviewedSummary caches the result of HasUnreviewedGrants for one epoch of the store.
@@ -173,13 +215,8 @@ func unreviewedGrants(tenant usecase.TenantView) (list []string) {
 }
 
 func unreviewedIn(tenant usecase.TenantView, contextName string) (list []string) {
-	if c := tenant.Context(contextName); c == nil || !c.SelfService {
-		return nil
-	}
-
 	for _, app := range tenant.ContextGrantees(contextName) {
-		g, granted := app.Grant(contextName)
-		if granted && g.NamedKeys == entity.CoverageUnmarked && allowsSelfService(tenant, app.CreatedBy) {
+		if isUnreviewed(tenant, app, grantFor(app.Grants, contextName)) {
 			list = append(list, app.ID+" in "+contextName)
 		}
 	}

@@ -19,7 +19,12 @@ import (
 
 func addSigningKey(w *testbed.Fixture, contextName string) {
 	w.T.Helper()
-	spec := namedkeys.KeySpec{Name: "invoices", Context: contextName, Algorithm: "ECDSA-P256"}
+	addNamedKey(w, "invoices", contextName)
+}
+
+func addNamedKey(w *testbed.Fixture, name, contextName string) {
+	w.T.Helper()
+	spec := namedkeys.KeySpec{Name: name, Context: contextName, Algorithm: "ECDSA-P256"}
 	_, err := w.Engine.NamedKeys.CreateKey(w.T.Context(), w.Owner(), spec)
 	w.Check(err)
 }

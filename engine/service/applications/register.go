@@ -234,13 +234,14 @@ func (s *Service) buildRegistration(
 	if err := s.prepareGrants(ctx, c, user, of.Grants, nil); err != nil {
 		return nil, nil, err
 	}
-	grants, err := s.coverGrants(user, user.ID, of.Grants, nil)
+
+	app := s.newApplication(c.Tenant(), user, &of)
+	grants, err := s.coverGrants(user, app, of.Grants, nil)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	of.Grants = grants
-	app := s.newApplication(c.Tenant(), user, &of)
+	app.Grants = grants
 	name := entity.NameOfApplication(app.Tenant, app.CreatedBy, app.Name, app.Environment)
 	if err := s.base.CheckImplicit(name); err != nil {
 		return nil, nil, err

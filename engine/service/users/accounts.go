@@ -3,6 +3,7 @@ package users
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -198,8 +199,11 @@ func DenySelf(actor, u *entity.User, detail string) error {
 }
 
 // SetUserRoles replaces a user's roles. The caller must be allowed to assign every old and new role. A tenant's last
-// owner cannot lose that role, and a role that an identity provider's mapping decides cannot be changed.
-func (s *Service) SetUserRoles(ctx context.Context, c *usecase.Call, id string, roles []entity.Role) (*entity.User, error) {
+// owner cannot lose that role, and a role that an identity provider's mapping decides cannot be changed. previous, if
+// given, holds the roles that the caller last saw.
+func (s *Service) SetUserRoles(
+	ctx context.Context, c *usecase.Call, id string, roles []entity.Role, previous ...entity.Role,
+) (*entity.User, error) {
 	return s.changeUser(ctx, c, rbac.ChangeRoles, id, func(actor, u *entity.User) (command.Command, error) {
 		if !entity.ValidRoles(roles) {
 			return nil, fault.BadField("roles", "must list at least one valid role, without duplicates")
@@ -210,8 +214,23 @@ func (s *Service) SetUserRoles(ctx context.Context, c *usecase.Call, id string, 
 		if err := s.checkRolesLast(u, roles); err != nil {
 			return nil, err
 		}
-		return command.SetUserRoles{Tenant: u.Tenant, User: u.ID, Roles: roles}, nil
+
+		outdated := len(previous) > 0 && !sameRoleSet(previous, u.Roles)
+		repeated := sameRoleSet(roles, u.Roles)
+		if outdated && !repeated {
+			return nil, fault.New(fault.Conflict, "engine.user", "the user's roles were changed concurrently; read the user again and retry")
+		}
+
+		cmd := command.SetUserRoles{Tenant: u.Tenant, User: u.ID, Roles: roles}
+		if s.store.View().Cluster().Since9() {
+			cmd.Before = u.Roles
+		}
+		return cmd, nil
 	})
+}
+
+func sameRoleSet(a, b []entity.Role) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 // SetUserDisabled disables or enables a user. Disabling revokes the user's sessions.

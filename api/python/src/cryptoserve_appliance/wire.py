@@ -2009,6 +2009,7 @@ class CreateUserRequest(TypedDict):
 
 class RolesRequest(TypedDict):
     roles: list[str]
+    previous_roles: NotRequired[list[str]]
 
 
 class PasswordRequest(TypedDict):

@@ -487,7 +487,8 @@ var maxLengths = map[reflect.Type]map[string]int{
 		"token_id": 64,
 	},
 	reflect.TypeFor[wire.RolesRequest](): {
-		"roles": 64,
+		"previous_roles": 64,
+		"roles":          64,
 	},
 	reflect.TypeFor[wire.RotateMasterKeyRequest](): {
 		"tenant": 128,
