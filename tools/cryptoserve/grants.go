@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -93,6 +94,7 @@ func (a *app) appGrantCommand() *cobra.Command {
 flags, it gets only those. Without --add, they replace the permissions of an existing grant
 with the same name. That grant keeps its budget and key limit unless a flag changes them;
 --budget-seconds 0 removes the budget. To shorten its window, specify each of its limits.
+Budget flags alone leave an existing grant's permissions as they are.
 
 Instead of CONTEXT, administrators can specify:
 
@@ -219,8 +221,19 @@ func putGrants(
 	if add {
 		put = grantspec.Add
 	}
+
+	permissionFlags := []string{"encrypt", "decrypt", "compromised", "manage", "read", "write"}
+	namesBudget := named.Records || named.Bytes
+	onlyBudget := namesBudget && !named.MaxKeys && !slices.ContainsFunc(permissionFlags, cmd.Flags().Changed)
+
 	return func(list []grantspec.Spec) ([]grantspec.Spec, error) {
 		for _, g := range grants {
+			if i := grantspec.Index(list, g.Name); onlyBudget && i >= 0 { // the default permissions could be more
+				budget := g.Budget
+				g = list[i]
+				g.Budget = budget
+			}
+
 			if err := grantspec.CheckWindow(list, g, named); err != nil {
 				return nil, commandUsageError(cmd, "grant %q: %v; specify both --budget-records and --budget-bytes", g.Name, err)
 			}
