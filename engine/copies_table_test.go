@@ -10,7 +10,7 @@ var settingsTypes = map[string]settingsType{
 	// Contexts.
 	"entity.Context": {
 		other: "Tenant Name Derivation ActiveKey Versions CreatedAt MinimumVersion MinimumFloor Revision Transit " +
-			"FormerName EarlierKeysExpire LookupKey Reserved Stamps",
+			"FormerName EarlierKeysExpire LookupKey Reserved DisabledByManifest Stamps",
 		omits: map[string]string{
 			"contexts.Service.applyContextSpec":                                                                              "Status",                                    // it has its own operation
 			"entity.Context.InheritSettings entity.Context.SetAlgorithmPolicy":                                               "Algorithm Format RotationDays ScheduleSet", // the new key has its own
@@ -60,7 +60,7 @@ var settingsTypes = map[string]settingsType{
 	// Named keys and transit keys.
 	"keys.NamedKey": {
 		other: "Tenant Name Context Purpose Algorithm Protection ActiveKey Versions CreatedAt CreatedBy MinimumVersion " +
-			"MinimumFloor Adopted FormerName Reserved Stamps",
+			"MinimumFloor Adopted FormerName Reserved DisabledByManifest Stamps",
 		omits: map[string]string{
 			"namedkeys.Service.NewNamedKey": "Disabled RotationDays", // they have their own operations
 			"state.mergeNamedKey":           "Description",           // immutable
@@ -92,15 +92,15 @@ var settingsTypes = map[string]settingsType{
 	// Policies.
 	"entity.Policy":       {other: "Tenant Name CreatedAt UpdatedAt Stamps", notCopies: "manifest.planner.checkPolicy"},
 	"policies.PolicySpec": {notCopies: "policies.DefaultPolicies policies.Service.replayPolicy"},
-	"wire.Policy":         {other: "CreatedAt UpdatedAt Warnings"},
-	"wire.PolicySpec":     {notCopies: "cryptoserve.policyOptions.register"},
+	"wire.Policy":         {other: "Revision CreatedAt UpdatedAt Warnings"},
+	"wire.PolicySpec":     {other: "Revision", notCopies: "cryptoserve.policyOptions.register"},
 	"manifest.Policy":     {notCopies: "manifest.planner.planPolicy"},
 
 	// Applications.
 	"entity.Application": {
 		other: "ID Tenant Name Environment Status CreatedAt CreatedBy KeyID PublicKey SealedKey Certificate NotBefore " +
 			"Proved DisabledByAdmin RevokedByAdmin ClientKeys ClientKeysAdded TokensIssued KMIPCertificate KeyIssuedBy " +
-			"CertificateIssuedBy OnlyRestored Rekeyed Contained Overlap Stamps",
+			"CertificateIssuedBy OnlyRestored Rekeyed Contained Overlap DisabledByManifest Withdrawn Stamps",
 		omits: map[string]string{
 			"applications.Service.ChangeApplication entity.Application.SetPatternGrants": "",
 			"state.changeApplication entity.Application.SetPatternGrants":                "",
@@ -122,14 +122,18 @@ var settingsTypes = map[string]settingsType{
 		},
 		notCopies: "sdk.Config.requestCredential console.applicationOperations",
 	},
-	"wire.ChangeApplicationRequest": {notCopies: "devnode.resetGrants"},
-	"manifest.Application":          {notCopies: "manifest.planner.deferGrants manifest.Application.sortGrants"},
+	"wire.ChangeApplicationRequest": {other: "Revision", notCopies: "devnode.resetGrants"},
+	"manifest.Application":          {notCopies: "manifest.planner.deferGrants manifest.Application.sortGrants manifest.Application.setGrants"},
 
 	// Grants.
 	"entity.Grant": {
 		other: "Context Unreviewed",
+		omits: map[string]string{
+			"entity.Application.EffectiveGrant": "NamedKeys", // ForNamedKey applies the limit first
+			"entity.GrantEntitlements":          "NamedKeys", // a prefix grant has no such limit
+		},
 		notCopies: "devnode.populate state.updatedAdminRevocations diff.prefixPermissions applications.Service.buildRegistration " +
-			"grantspec.onNamedKeys",
+			"grantspec.onNamedKeys manifest.permissionsOf",
 	},
 	"entity.PrefixGrant":   {notCopies: "devnode.writeVaultToken devnode.tokenApplicationSpec"},
 	"entity.SecretGrant":   {},
@@ -140,9 +144,12 @@ var settingsTypes = map[string]settingsType{
 		other: "Name Store",
 		omits: map[string]string{
 			"grantspec.Lists.Specs grantspec.SigningSpec": "",
-			"grantspec.Add": "ManageSigning", // it is part of the grant's identity
+			"grantspec.Add":           "ManageSigning NamedKeys", // the first is part of the grant's identity, and Confirm sets the second
+			"manifest.copyPermission": "NamedKeys",               // holdBackNamedKeys sets it
+			"manifest.planner.narrow": "NamedKeys",               // the current limit stays
 		},
-		notCopies: "console.grantOperation cryptoserve.grantsOption.addTo cryptoserve.namedGrant cryptoserve.app.appGrantCommand",
+		notCopies: "console.grantOperation cryptoserve.grantsOption.addTo cryptoserve.namedGrant cryptoserve.app.appGrantCommand " +
+			"manifest.planner.holdBackNamedKeys",
 	},
 	"grantspec.Lists":   {},
 	"wire.Grant":        {notCopies: "console.applicationOperations"},
@@ -209,7 +216,7 @@ var settingsTypes = map[string]settingsType{
 	// Users and tenants.
 	"entity.User": {
 		other: "ID Tenant Name Email DisplayName Issuer Subject Service CreatedAt Revision Password PasswordBy Passkeys " +
-			"Controls Departed VouchedAt Vouched Rekeyed Contained OwnSince Stamps",
+			"Controls Departed VouchedAt Vouched Rekeyed Contained OwnSince InitialPassword Unmanaged Stamps",
 	},
 	"wire.User":                  {},
 	"wire.ChangePasswordRequest": {},
@@ -219,7 +226,7 @@ var settingsTypes = map[string]settingsType{
 	},
 	"entity.Settings": {other: "Revision"},
 	"wire.Settings": {
-		other: "Revision Providers",
+		other: "Revision Providers DeletedNames",
 		omits: map[string]string{
 			"manifest.planner.settingsChange": "AllowedProviders", // the server keeps it
 		},
@@ -231,5 +238,5 @@ var settingsTypes = map[string]settingsType{
 	// The cluster.
 	"entity.BackupSchedule":             {other: "Revision", notCopies: "config.Config.DefaultBackupSchedule"},
 	"wire.BackupSchedule":               {other: "Revision", notCopies: "console.initialSchedule"},
-	"wire.ChangeClusterSettingsRequest": {other: "DryRun Confirm"},
+	"wire.ChangeClusterSettingsRequest": {other: "DryRun Confirm Force"},
 }

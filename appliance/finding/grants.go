@@ -11,6 +11,6 @@ func CheckUnreviewedGrants(exist bool) []Finding {
 		Code:   "grant-covers-named-keys",
 		Detail: "A self-service grant covers the named keys in its context, and no administrator has confirmed it.",
 		NextStep: "Have an administrator of each tenant run 'cryptoserve status', then repeat each listed grant with " +
-			"'cryptoserve app grant' or revoke it.",
+			"'cryptoserve app grant APPLICATION CONTEXT' or revoke it.",
 	}}
 }

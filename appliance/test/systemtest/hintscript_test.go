@@ -22,6 +22,7 @@ var hintAudiences = []struct{ roles, files string }{
 	// The console shows a form only to those who may submit it. Incident plans and rejections cover every role.
 	{"app developer admin owner operator", `^appliance/console/|^engine/(access/incident|record/(command|credential))/`},
 	{"owner operator", `^engine/service/settings/consent`},
+	{"admin", `^appliance/finding/grants|^engine/service/periodic/rotationwaits`}, // they ask for a tenant's administrator
 	{"operator founder", `^appliance/internal/setup/|^engine/service/membership/notices`},
 	{"operator", `^(appliance|cluster|hsm|tools/package|api/(evidence|interview|credentials|procedure))/|^api/\w+/(cluster|restore)`},
 	{"operator", `^engine/(service/)?(audit\w*|backup\w+|hsmkeys|masterkeys|membership|nodes|settings|record)/|/(adopt|recovery)\.go`},

@@ -30,7 +30,7 @@ var lookupsAwaitUpgrade = loss.Risks{{
 
 var lookupsAwaitRequest = loss.Risks{{
 	Evidence: "named keys began to serve lookups before --rotate-keys reached them, and a new version would change their MACs",
-	SafeWay:  "rotate each with 'cryptoserve key rotate' (see operate/key-rotation.md#keys-that-serve-lookups)",
+	SafeWay:  "rotate each with 'cryptoserve key rotate NAME' (see operate/key-rotation.md#keys-that-serve-lookups)",
 }}
 
 // awaitsBackup reports whether a rotation by age waits because the new version might reach no backup, and counts it.
