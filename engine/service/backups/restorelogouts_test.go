@@ -1,6 +1,7 @@
 package backups_test
 
 import (
+	"context"
 	"testing"
 
 	"cryptoserve/engine"
@@ -10,7 +11,22 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/backups"
 	"cryptoserve/engine/service/settings"
+	"cryptoserve/engine/usecase"
 )
+
+// busyStore runs a function between the planning of a restore's steps and their commit.
+type busyStore struct {
+	usecase.Store
+	meanwhile func()
+}
+
+func (s busyStore) Propose(ctx context.Context, c command.Command) (command.Outcome, error) {
+	step, _ := command.Unwrap(c)
+	if _, restores := step.(command.RestoreRecords); restores {
+		s.meanwhile()
+	}
+	return s.Store.Propose(ctx, c)
+}
 
 func TestRestoreOfALostNarrowingLogsUsersOut(t *testing.T) {
 	t.Parallel()
@@ -38,7 +54,8 @@ func TestRestoreOfALostNarrowingLogsUsersOut(t *testing.T) {
 	setMapping(map[string]any{"staff": []any{"viewer"}})
 	newer := lost.Create("local").Backup
 
-	site := lost.RebuildSite(older, validated)
+	meanwhile := func() {}
+	site := lost.RebuildSite(older, validated, func(c *engine.Config) { c.Store = busyStore{c.Store, func() { meanwhile() }} })
 	now := site.Now().UnixMilli()
 	hashes := map[entity.Role][32]byte{}
 	for role, id := range ids {
@@ -57,6 +74,10 @@ func TestRestoreOfALostNarrowingLogsUsersOut(t *testing.T) {
 		}})
 	}
 
+	meanwhile = func() { // the admin keeps working
+		site.Propose(command.TouchSession{Hash: hashes[entity.Admin], At: now + 60_000})
+		meanwhile = func() {}
+	}
 	site.Check(testbed.Second(site.Restore(newer, backups.RestoreSpec{})))
 
 	view := site.Store.View()
