@@ -43,6 +43,13 @@ func (p *planner) holdsDeletedApplication(path string, app *Application) bool {
 	return p.holdsDigest(entity.DeletedName(entity.DeletedApplication, app.Name, app.Environment))
 }
 
+// matchesSuccessor reports whether an entry without an environment may describe a deleted application instead of the stored
+// one. A successor in the same environment has a mark of its own.
+func (p *planner) matchesSuccessor(stored wire.Application) bool {
+	sameEnvironment := p.holdsDigest(entity.DeletedName(entity.DeletedApplication, stored.Name, stored.Environment))
+	return p.holdsDeleted(stored.Name, entity.DeletedApplication) && !sameEnvironment
+}
+
 // holdsIssuer reports whether the plan holds back the creation of a declared issuer.
 func (p *planner) holdsIssuer(name string) bool {
 	_, exists := p.state.issuers[name]

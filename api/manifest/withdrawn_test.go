@@ -302,24 +302,23 @@ func TestHeldCredentialKeepsItsReplacement(t *testing.T) {
 
 func TestReplacementInAnotherEnvironmentGetsNoOldAccess(t *testing.T) {
 	n := newShopTenant(t)
-	n.Check(n.owner.DeleteApplication(t.Context(), n.shop().ID))
+	compromised := n.shop().ID
 
 	replacement := wire.CreateApplicationRequest{Name: "shop", Environment: "rebuilt", Keyless: true}
 	n.Check(errorOf(n.owner.CreateApplication(t.Context(), replacement)))
-	withdrawn := n.access()
+	n.Check(n.owner.DeleteApplication(t.Context(), compromised))
 
-	if plan := n.apply(shopManifest); n.access() != withdrawn {
-		t.Errorf("got %s, want everything held back", encode(plan))
+	if _, err := n.tryPlan(n.owner, shopManifest); err == nil || !strings.Contains(err.Error(), "add the environment field") {
+		t.Errorf("got %v, want a request for the environment", err)
 	}
 }
 
-func TestForcingClearsOnlyTheRestoredKind(t *testing.T) {
+func TestForcingClearsTheMarkOfAReplacedApplication(t *testing.T) {
 	n := newShopTenant(t)
 	n.Check(withdrawals["replace application"](t.Context(), n.owner, n.shop()))
 
 	n.force("applications: [{name: shop, grants: [{context: other, encrypt: true}]}]")
-	plan := n.apply(shopManifest)
-	if app := n.shop(); len(app.ClientKeys) > 0 || len(app.SecretGrants) > 0 || app.Grants[0].Context != "orders" {
-		t.Errorf("got %s, want only the grants for contexts applied", encode(plan))
+	if plan := n.apply(shopManifest); plan.Count(Held) > 0 {
+		t.Errorf("got %s, want nothing held back", encode(plan))
 	}
 }

@@ -20,27 +20,13 @@ func withWithdrawals(txn *memdb.Txn, old, record any) any {
 	var mark entity.Withdrawals
 	if before, exists := old.(*entity.Application); exists {
 		mark = before.Withdrawals().Changing(entitlementsOf(txn, before), entitlementsOf(txn, a))
-	} else if replacesDeleted(txn, a) {
+	} else if markedDeleted(txn, a.Tenant, deletedApplicationName(a)) {
 		mark = entity.EverythingWithdrawn() // a manifest may still have the credentials of its predecessor
 	}
 
 	next := *a
 	next.SetWithdrawals(mark)
 	return &next
-}
-
-// replacesDeleted reports whether a manifest's entry for a deleted application could match a new one. An entry without an
-// environment matches the only application with its name.
-func replacesDeleted(txn *memdb.Txn, a *entity.Application) bool {
-	if markedDeleted(txn, a.Tenant, deletedApplicationName(a)) {
-		return true
-	}
-
-	restoring := historyOf(txn) != nil && historyOf(txn).Restore != 0 // a step must have the result that its plan predicts
-	if restoring || len(recentDeletions(txn, a.Tenant, entity.DeletedName(entity.DeletedApplication, a.Name))) == 0 {
-		return false
-	}
-	return len((&View{txn: txn}).Tenant(a.Tenant).ApplicationsNamed(a.Name)) == 0
 }
 
 // entitlementsOf returns those of an application's grants and client keys.

@@ -48,6 +48,8 @@ const (
 // everyEntitlement returns the entry that stands for all entitlements of a kind.
 func everyEntitlement(kind string) Entitlement { return Entitlement{Kind: kind, Name: "*"} }
 
+func (e Entitlement) isWholeKind() bool { return e == everyEntitlement(e.Kind) }
+
 // GrantEntitlements splits grants into their permissions. fallback is the tenant's decryption budget, or nil.
 func GrantEntitlements(grants []Grant, patterns PatternGrants, fallback *Budget) (list []Entitlement) {
 	add := func(granted bool, e Entitlement) {
