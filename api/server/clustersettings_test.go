@@ -144,7 +144,8 @@ func TestClusterSettingsLockOutNoOperator(t *testing.T) {
 		return changeClusterSettings + fmt.Sprintf(
 			`{"set":{"sign_in.providers":[{"name":%q,"preset":"ldap","tenant":"default","urls":[%q]}]}}`, name, url)
 	}
-	f.expectSettings(erin, provider("corp", "ldaps://a"), http.StatusOK, 1)
+	forced := strings.Replace(provider("corp", "ldaps://a"), `{"set"`, `{"force":true,"set"`, 1) // erin keeps her roles
+	f.expectSettings(erin, forced, http.StatusOK, 1)
 	f.expectSettings(erin, provider("other", "ldaps://a"), http.StatusBadRequest, 1, "would lock out erin")
 	f.expectSettings(erin, changeClusterSettings+`{"unset":["sign_in.providers"]}`, http.StatusBadRequest, 1, "would lock out erin")
 
