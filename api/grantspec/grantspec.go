@@ -216,7 +216,8 @@ func Regrant(list []Spec, s Spec, named Limits) []Spec {
 		stored = list[i]
 	}
 
-	managed := stored.Manage && s.Manage || stored.ManageSigning
+	keepsManage := stored.Manage && s.Manage
+	managed := keepsManage || stored.ManageSigning
 	if managed && !named.MaxKeys {
 		s.MaxKeys = stored.MaxKeys
 	}

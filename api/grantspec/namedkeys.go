@@ -50,7 +50,10 @@ func Confirm(list []Spec, app *wire.Application, named []Spec, user *wire.User) 
 }
 
 func removesPermission(stored wire.Grant, next Spec) bool {
-	return stored.Encrypt && !next.Encrypt || stored.Decrypt && !next.Decrypt || stored.Compromised && !next.Compromised
+	losesEncrypt := stored.Encrypt && !next.Encrypt
+	losesDecrypt := stored.Decrypt && !next.Decrypt
+	losesCompromised := stored.Compromised && !next.Compromised
+	return losesEncrypt || losesDecrypt || losesCompromised
 }
 
 func onNamedKeys(g wire.Grant) (encrypt, decrypt bool) {

@@ -56,7 +56,8 @@ func readState(ctx context.Context, c *client.Client, withBindings bool) (*state
 	if s.settings, err = read(ctx, c.Settings); err != nil {
 		return nil, fmt.Errorf("read the settings: %w", err)
 	}
-	s.deleted, s.settings.DeletedNames = s.settings.DeletedNames, nil
+	s.deleted = s.settings.DeletedNames
+	s.settings.DeletedNames = nil
 	if withBindings && len(s.issuers) > 0 {
 		if err := s.readBindings(ctx, c, ids); err != nil {
 			return nil, fmt.Errorf("list bindings: %w", err)

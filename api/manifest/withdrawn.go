@@ -173,7 +173,8 @@ func (p *planner) keepRemainders(grants, stored []grantspec.Spec, blocked []enti
 	for _, g := range stored {
 		for _, e := range p.entitlements(g) {
 			isPart := func(b entity.Entitlement) bool {
-				return b.Covers(e) || b.Kind == e.Kind && b.Name == e.Name && b.Use == e.Use
+				samePermission := b.Kind == e.Kind && b.Name == e.Name && b.Use == e.Use
+				return samePermission || b.Covers(e)
 			}
 			if !slices.ContainsFunc(blocked, isPart) {
 				continue

@@ -96,7 +96,8 @@ func cancelSecretDestruction(txn *memdb.Txn, s *entity.Secret, numbers []uint32)
 			kept.Destruction = keys.Destruction{}
 			kept.Reason = ""
 			kept.Pruned = false
-			kept.Recovered = overwritten || (v.Pruned || v.Recovered) && since9(txn)
+			escapesPruning := (v.Pruned || v.Recovered) && since9(txn)
+			kept.Recovered = overwritten || escapesPruning
 			recount(txn, tableSecretVersions, v, &kept)
 
 			next.Removed = false

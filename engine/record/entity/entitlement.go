@@ -152,7 +152,8 @@ func claimsExclude(a, b string) bool {
 // covers reports whether a budget allows everything that o allows.
 func (b *Budget) covers(o Budget) bool {
 	within := func(bound, other uint64) bool {
-		return bound == 0 || other != 0 && other <= bound && o.Seconds >= b.Seconds
+		noLooser := other != 0 && other <= bound && o.Seconds >= b.Seconds
+		return bound == 0 || noLooser
 	}
 	return within(b.Records, o.Records) && within(b.Bytes, o.Bytes)
 }

@@ -43,7 +43,8 @@ func (p DualControl) Counts(u *User) bool {
 // WithInitialPassword returns the operators on whom the rule depends and who have not chosen a password yet.
 func (p DualControl) WithInitialPassword() []*User {
 	return slices.DeleteFunc(slices.Clone(p.Operators), func(o *User) bool {
-		return !o.InitialPassword || p.Recorded() && !p.IsApprover(o)
+		takesPart := !p.Recorded() || p.IsApprover(o)
+		return !o.InitialPassword || !takesPart
 	})
 }
 

@@ -76,7 +76,8 @@ func CheckBindingOwner(issuer, subject string, claims []ClaimCondition) error {
 	known, isPublic := lookUpPublicIssuer(issuer)
 	namesOwner := func(c ClaimCondition) bool {
 		claim := strings.TrimPrefix(c.Pointer, "/")
-		return slices.Contains(known.owners, claim) || claim == "sub" && known.subjectNamesOwner(c.Value)
+		inSubject := claim == "sub" && known.subjectNamesOwner(c.Value)
+		return inSubject || slices.Contains(known.owners, claim)
 	}
 	if !isPublic || known.subjectNamesOwner(subject) || slices.ContainsFunc(claims, namesOwner) {
 		return nil

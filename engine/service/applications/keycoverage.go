@@ -56,6 +56,28 @@ func (s *Service) coverGrants(user *entity.User, app *entity.Application, grants
 	return covered, nil
 }
 
+// keyUses is a set of the permissions that can extend to named keys.
+type keyUses uint8
+
+const (
+	encrypts keyUses = 1 << iota
+	decrypts
+)
+
+func keyUsesOf(encrypt, decrypt bool) (uses keyUses) {
+	if encrypt {
+		uses |= encrypts
+	}
+	if decrypt {
+		uses |= decrypts
+	}
+	return uses
+}
+
+func (u keyUses) coverageIn(g entity.Grant) entity.KeyCoverage {
+	return g.CoverageOf(u&encrypts != 0, u&decrypts != 0)
+}
+
 // staysUnreviewed reports whether a grant that gets the given coverage keeps one of its old permissions on named keys,
 // without an administrator stating a new coverage.
 func staysUnreviewed(user *entity.User, old, next entity.Grant, coverage entity.KeyCoverage) bool {
@@ -65,24 +87,21 @@ func staysUnreviewed(user *entity.User, old, next entity.Grant, coverage entity.
 	}
 
 	next.NamedKeys = coverage
-	hadEncrypt, hadDecrypt := old.OnNamedKeys()
-	encrypt, decrypt := next.OnNamedKeys()
-	return hadEncrypt && encrypt || hadDecrypt && decrypt
+	kept := keyUsesOf(old.OnNamedKeys()) & keyUsesOf(next.OnNamedKeys())
+	return kept != 0
 }
 
 // nextCoverage returns the coverage of a grant that replaces old, which is the zero value for a new grant. A coverage that
 // an administrator sends is stored, even if it equals the old one. A developer can only reduce it. If it is omitted, or
 // a developer repeats it, it changes only for the permissions that an administrator adds.
 func nextCoverage(user *entity.User, old, next entity.Grant) (entity.KeyCoverage, error) {
-	hadEncrypt, hadDecrypt := old.OnNamedKeys()
-	addsEncrypt := next.Encrypt && !old.Encrypt
-	addsDecrypt := next.Decrypt && !old.Decrypt
+	had := keyUsesOf(old.OnNamedKeys())
 
 	repeated := next.NamedKeys == old.NamedKeys && !user.Administers()
 	if next.NamedKeys != entity.CoverageUnmarked && !repeated {
-		encrypt, decrypt := next.OnNamedKeys()
-		gains := encrypt && !hadEncrypt || decrypt && !hadDecrypt
-		coverage := next.CoverageOf(encrypt, decrypt)
+		wanted := keyUsesOf(next.OnNamedKeys())
+		gains := wanted&^had != 0
+		coverage := wanted.coverageIn(next)
 		confirms := coverage == entity.CoversAll && old.NamedKeys == entity.CoverageUnmarked
 		if (gains || confirms) && !user.Administers() {
 			return "", fault.New(fault.Forbidden, "engine.application", "only administrators may extend a grant to named "+
@@ -91,11 +110,14 @@ func nextCoverage(user *entity.User, old, next entity.Grant) (entity.KeyCoverage
 		return coverage, nil
 	}
 
-	encrypt := hadEncrypt || addsEncrypt && user.Administers()
-	decrypt := hadDecrypt || addsDecrypt && user.Administers()
-	coverage := next.CoverageOf(encrypt, decrypt)
+	granted := keyUsesOf(next.Encrypt, next.Decrypt)
+	covered := had
+	if user.Administers() {
+		covered |= granted &^ keyUsesOf(old.Encrypt, old.Decrypt)
+	}
+	coverage := covered.coverageIn(next)
 
-	keepsUnmarked := old.NamedKeys == entity.CoverageUnmarked && (hadEncrypt && next.Encrypt || hadDecrypt && next.Decrypt)
+	keepsUnmarked := old.NamedKeys == entity.CoverageUnmarked && had&granted != 0
 	if coverage == entity.CoversAll && keepsUnmarked {
 		return entity.CoverageUnmarked, nil
 	}
@@ -154,8 +176,8 @@ func isUnreviewed(tenant usecase.TenantView, app *entity.Application, g entity.G
 
 	c := tenant.Context(g.Context)
 	mayHaveBeenSelfService := c != nil && (c.SelfService || c.Revision > 0)
-	unmarked := g.NamedKeys == entity.CoverageUnmarked
-	return mayHaveBeenSelfService && (g.Unreviewed || unmarked && mayBeDevelopers(tenant, app))
+	mayBeSelfGranted := g.NamedKeys == entity.CoverageUnmarked && mayBeDevelopers(tenant, app)
+	return mayHaveBeenSelfService && (g.Unreviewed || mayBeSelfGranted)
 }
 
 // mayBeDevelopers reports whether an application is, or may have been, a developer's. The issuers of its credentials

@@ -99,7 +99,8 @@ func (s *Service) reservedForNewNames() uint32 {
 	held := slices.ContainsFunc(s.review().Held, func(h entity.HeldBackup) bool { return h.Reason.Critical() })
 
 	view := s.store.View()
-	if held || unread && hasForked(view) {
+	tookPrecaution := unread && hasForked(view)
+	if held || tookPrecaution {
 		return view.ReservedForNewNames()
 	}
 	return 0

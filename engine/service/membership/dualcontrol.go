@@ -96,8 +96,9 @@ func (s *Service) checkVerified(
 
 // wasResetByAnother reports whether anyone but the given user has set u's current password or has reset u's login.
 func wasResetByAnother(u *entity.User, user string) bool {
-	return u.PasswordBy != "" && u.PasswordBy != user || u.FromInitialPassword() ||
-		slices.ContainsFunc(u.Controls, func(c entity.Control) bool { return !c.Made && c.User != user })
+	setByAnother := u.PasswordBy != "" && u.PasswordBy != user
+	resetByAnother := slices.ContainsFunc(u.Controls, func(c entity.Control) bool { return !c.Made && c.User != user })
+	return setByAnother || resetByAnother || u.FromInitialPassword()
 }
 
 // isRequested reports whether an operator's consent to a change is open.
