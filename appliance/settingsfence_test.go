@@ -16,7 +16,7 @@ import (
 func (l liveNode) changeSettings(set string) {
 	l.t.Helper()
 	r, err := http.NewRequestWithContext(l.t.Context(), http.MethodPatch, "https://"+l.address+"/api/v1/cluster/settings",
-		strings.NewReader(`{"confirm":true,"set":{`+set+`}}`))
+		strings.NewReader(`{"confirm":true,"force":true,"set":{`+set+`}}`))
 	l.must(err)
 	r.Header.Set("Authorization", "Bearer "+l.session)
 	r.Header.Set("Content-Type", "application/json")

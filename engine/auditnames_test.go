@@ -108,7 +108,7 @@ func TestAuditLogNamesExistingSecrets(t *testing.T) {
 		s.names(name, false, func() error { return errorOf(s.Engine.Secrets.ReadSecret(ctx, s.nobody, ref, 0)) })
 		s.names(name, false, s.reject(name, fault.Malformed))
 		s.names(name, true, func() error {
-			return errorOf(s.Engine.Confirmation.PlanAction(ctx, owner(), "secret.destroy", name+"@all"))
+			return errorOf(s.Engine.Confirmation.PlanAction(ctx, owner(), "secret.destroy", name+"@all", nil))
 		})
 		s.names(name, true, func() error { return s.Engine.Secrets.DeleteSecretVersions(ctx, s.app, ref, nil) })
 	}

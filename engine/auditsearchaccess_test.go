@@ -75,7 +75,7 @@ func TestInvariant04PlanLongerThanALease(t *testing.T) {
 	admin := w.UserNamed("ann", entity.Admin)
 	version := w.MustEncrypt("user-pii", "secret", "").KeyID
 	plan := func() error {
-		_, err := w.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(admin.Subject), "key.suspend", version)
+		_, err := w.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(admin.Subject), "key.suspend", version, nil)
 		return err
 	}
 	s.search = func(context.Context, *audit.Query) []auditquery.NodeResult {
@@ -145,7 +145,7 @@ func TestSearchesAreBounded(t *testing.T) {
 	refused(eve)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(eve.Subject), "key.suspend", used); err != nil || searched.Load() != 2 {
+	if _, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(eve.Subject), "key.suspend", used, nil); err != nil || searched.Load() != 2 {
 		t.Errorf("a plan: %v, after %d searches", err, searched.Load())
 	}
 	close(end)

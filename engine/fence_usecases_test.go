@@ -386,7 +386,7 @@ func addReadUseCases(w *testbed.Fixture, t *testing.T, all map[string]func() (an
 	record("Version", func() (any, error) {
 		return e.KeyVersions.Version(ctx, call(), w.Store.View().Tenant(w.Tenant).Context("user-pii").ActiveKey)
 	})
-	record("PlanAction", func() (any, error) { return e.Confirmation.PlanAction(ctx, call(), "context.rotate", "user-pii") })
+	record("PlanAction", func() (any, error) { return e.Confirmation.PlanAction(ctx, call(), "context.rotate", "user-pii", nil) })
 	record("Context", func() (any, error) { return e.Contexts.Context(ctx, call(), "user-pii") })
 	record("Credentials", func() (any, error) { return e.Users.Credentials(ctx, call(), other.Subject.ID) })
 	record("User", func() (any, error) { return e.Users.User(ctx, call(), other.Subject.ID) })

@@ -25,6 +25,7 @@ var notUseCases = strings.Fields(`
 	Applications.APIAddresses Applications.KMIPTrust Applications.ServerURLs Applications.UsableContexts
 	Backups.BackupDirectory Backups.ExcludedKeys HSMKeys.StoreKinds Nodes.HSMRedundancy Tenants.IsTenant
 	Tenants.Providers Tenants.DescribeUnmetRules Applications.GrantWarnings Compliance.ExpiringFor
+	Tenants.DeletedNames Applications.OpenBindings Applications.UnreviewedGrants Users.UnmanagedUsers Users.UsersOfOpenProviders
 `)
 
 // serviceMethods returns the exported methods of the engine's services, except Admission, by their name there.

@@ -14,7 +14,7 @@ import (
 // other services, and may leave authorization, the read lease or auditing to their callers.
 var steps = strings.Fields(`
 	Applications.CheckProofs Applications.ReadAs Authn.RetryCredential Contexts.CreateDefaultContext
-	Confirmation.PlanActionWith Contexts.RotateFrom Contexts.RotateUnasked
+	Contexts.RotateFrom Contexts.RotateUnasked
 	Encryption.Batch Encryption.DataKeyWith Encryption.DecryptBatchWith Encryption.DecryptWith
 	Encryption.EncryptBatchWith Encryption.EncryptWith Encryption.OpenFrame Encryption.RewrapBatchWith
 	Encryption.RewrapWith HSMKeys.BeginCreation HSMKeys.StoreTenant KeyOps.MACItems KeyOps.MACMessage

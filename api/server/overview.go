@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/service/confirmation"
@@ -24,10 +25,12 @@ func (s *Server) getOverview(x *exchange) error {
 	if detail := s.config.Engine.Tenants.DescribeUnmetRules(x.call.Subject.ID); detail != "" {
 		nameUnmetRules(&resp, detail)
 	}
-	nameAffected(&resp, "provider-admits-anyone", "users", s.config.Engine.Users.UsersOfOpenProviders(x.call.Subject.ID))
-	nameAffected(&resp, "user-unmanaged", "users", s.config.Engine.Users.UnmanagedUsers(x.call.Subject.ID))
-	nameAffected(&resp, "binding-admits-anyone", "bindings", s.config.Engine.Applications.OpenBindings(x.call.Subject.ID))
-	nameAffected(&resp, "grant-covers-named-keys", "grants", s.config.Engine.Applications.UnreviewedGrants(x.call.Subject.ID))
+
+	caller := x.call.Subject.ID
+	nameAffected(&resp, "provider-admits-anyone", "users", s.config.Engine.Users.UsersOfOpenProviders, caller)
+	nameAffected(&resp, "user-unmanaged", "users", s.config.Engine.Users.UnmanagedUsers, caller)
+	nameAffected(&resp, "binding-admits-anyone", "bindings", s.config.Engine.Applications.OpenBindings, caller)
+	nameAffected(&resp, "grant-covers-named-keys", "grants", s.config.Engine.Applications.UnreviewedGrants, caller)
 
 	for _, w := range list {
 		next := "Run 'cryptoserve approval show " + w.ID + "', then 'cryptoserve approval approve " + w.ID + "' or " +
@@ -76,22 +79,23 @@ func nameUnmetRules(o *wire.Overview, detail string) {
 // maxAffected limits the names that nameAffected adds to a finding.
 const maxAffected = 50
 
-// nameAffected adds names from the caller's tenant to a finding, which is public and cached without them.
-func nameAffected(o *wire.Overview, code, kind string, names []string) {
-	if len(names) == 0 {
-		return
-	}
-
-	text := strings.Join(names[:min(len(names), maxAffected)], ", ")
-	if len(names) > maxAffected {
-		text += fmt.Sprintf(" and %d more", len(names)-maxAffected)
-	}
+// nameAffected adds names from the caller's tenant to a finding, which is public and cached without them. Finding
+// the names takes a scan, so it happens only if the overview has the finding.
+func nameAffected(o *wire.Overview, code, kind string, find func(caller string) []string, caller string) {
+	text := sync.OnceValue(func() string {
+		names := find(caller)
+		listed := strings.Join(names[:min(len(names), maxAffected)], ", ")
+		if len(names) > maxAffected {
+			listed += fmt.Sprintf(" and %d more", len(names)-maxAffected)
+		}
+		return listed
+	})
 
 	withNames := func(list []wire.Reason) []wire.Reason {
 		list = slices.Clone(list)
 		for i := range list {
-			if list[i].Code == code {
-				list[i].Detail += " Affected " + kind + " in your tenant: " + text + "."
+			if list[i].Code == code && text() != "" {
+				list[i].Detail += " Affected " + kind + " in your tenant: " + text() + "."
 			}
 		}
 		return list

@@ -19,7 +19,7 @@ func planRoutes(l Limits) []route {
 }
 
 func (s *Server) planOperation(x *exchange, in *wire.ActRequest) error {
-	plan, err := s.config.Engine.Confirmation.PlanActionWith(x.r.Context(), &x.call, in.Act, in.Target, in.WaitDays)
+	plan, err := s.config.Engine.Confirmation.PlanAction(x.r.Context(), &x.call, in.Act, in.Target, in.WaitDays)
 	return respondAs(x, problem.OperationPlan)(plan, err)
 }
 

@@ -64,7 +64,7 @@ func clientRequests(t *testing.T) []string {
 	of := reflect.ValueOf(c)
 	for i := range of.NumMethod() {
 		callMethod(t.Context(), of.Method(i), true)
-		callMethod(t.Context(), of.Method(i), false)
+		callMethod(client.WithBase(t.Context(), wire.Settings{}), of.Method(i), false) // so that an update reads nothing first
 	}
 	return asked
 }

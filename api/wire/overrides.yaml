@@ -177,7 +177,7 @@ fields:
     signing_grants: "*[]SigningGrant omitzero", previous_signing_grants: "*[]SigningGrant omitzero",
   }
   PrefixGrant: {max_keys: omitzero}
-  User: {passkeys: omitzero, service: omitzero, departed: omitzero}
+  User: {passkeys: omitzero, service: omitzero, departed: omitzero, initial_password: omitzero, from_initial_password: omitzero}
   CreateUserRequest: {service: omitzero}
   IssueCredentialRequest: {lifetime_seconds: omitzero}
   IssueOpaqueTokenRequest: {approle: name=AppRole, short: omitzero, ttl_seconds: name=TTLSeconds omitzero, lifetime_seconds: omitzero}

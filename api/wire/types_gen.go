@@ -3280,10 +3280,10 @@ type User struct {
 	HasPassword bool   `json:"has_password"`
 	// Set while the user has a password that setup generated or another user set. Until the user changes it, they
 	// cannot request or approve anything under dual control, or add a passkey.
-	InitialPassword bool `json:"initial_password,omitempty"`
+	InitialPassword bool `json:"initial_password,omitzero"`
 	// Set if a user who had an initial password, or this mark, created the account, reset its password or issued its
 	// credential. The account cannot request or approve anything under dual control, even after a password change.
-	FromInitialPassword bool `json:"from_initial_password,omitempty"`
+	FromInitialPassword bool `json:"from_initial_password,omitzero"`
 	// The number of registered passkeys. Absent if there are none.
 	Passkeys int `json:"passkeys,omitzero"`
 	// The issuer of the user's identity provider; empty for local users.

@@ -46,8 +46,9 @@ func useFormerHybrid(owner *caller, name string) {
 // allowOverrides lets requests choose any algorithm in a built-in context.
 func allowOverrides(owner *caller, context string) {
 	owner.d.t.Helper()
-	requestOK[wire.ContextDetail](owner, http.MethodPut, contextsPath+"/"+context, wire.ChangeContextRequest{
-		AlgorithmPolicy: &wire.AlgorithmPolicy{Enforcement: "none", AllowedAlgorithms: []string{}},
+	requestOK[wire.ContextDetail](owner, http.MethodPut, contextsPath+"/"+context, map[string]any{
+		"revision": 0, "layers": map[string]any{}, "rotation_days": 0,
+		"algorithm_policy": wire.AlgorithmPolicy{Enforcement: "none", AllowedAlgorithms: []string{}},
 	})
 }
 

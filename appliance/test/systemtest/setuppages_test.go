@@ -221,7 +221,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 	b.open("/console/setup/record", url.Values{}, http.StatusOK, "<h1>Dashboard</h1>")
 
 	second, joins := freshForBrowser(t, "node-2")
-	secrets = append(secrets, joinInBrowser(second, f, ca, strings.TrimSuffix(invitation, "<"), passwords["bob"])...)
+	secrets = append(secrets, joinInBrowser(second, f, ca, strings.TrimSuffix(invitation, "<"), passwords)...)
 	joins.stop()
 	d.stop()
 	verifyAudit(t, d.dir)
@@ -234,7 +234,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 }
 
 // joinInBrowser has a second node join the first, where bob approves it. It returns the setup code.
-func joinInBrowser(second, first *freshHost, ca, invitation, bob string) []string {
+func joinInBrowser(second, first *freshHost, ca, invitation string, passwords map[string]string) []string {
 	t := second.t
 	t.Helper()
 	access := second.shown()
@@ -252,13 +252,25 @@ func joinInBrowser(second, first *freshHost, ca, invitation, bob string) []strin
 	})
 	file := filepath.Join(first.dir, "ca.pem")
 	first.write(file, ca)
-	if out, code := first.run(bob, "login", "--user", "bob", "--password-stdin", "--server", first.shown().Server, "--ca", file); code != 0 {
-		t.Fatalf("login: got exit code %d, want 0: %s", code, out)
-	}
 	found := asks.FindStringSubmatch(text)
-	if out, code := first.run("", "cluster", "approve", found[1], found[2]); code != 0 {
-		t.Fatalf("cluster approve: got exit code %d, want 0: %s", code, out)
+	run := func(want int, input string, args ...string) {
+		t.Helper()
+		if out, code := first.run(input, args...); code != want {
+			t.Fatalf("%s: got exit code %d, want %d: %s", args[0], code, want, out)
+		}
 	}
+	approve := func(owner string, want int) {
+		t.Helper()
+		initial := filepath.Join(first.dir, "initial-password")
+		first.write(initial, passwords[owner])
+
+		run(0, passwords[owner], "login", "--user", owner, "--password-stdin", "--server", first.shown().Server, "--ca", file)
+		run(0, "the password of "+owner, "passwd", "--current-file", initial, "--password-file", "-")
+		run(want, "", "cluster", "approve", found[1], found[2])
+	}
+	approve("alice", 3) // it is recorded, but the setup's invitation needs both owners
+	approve("bob", 0)
+
 	b.accept(ca)
 	waitFor(t, "the sign-in", func() bool {
 		return strings.Contains(b.open("/console/setup/joining", nil, http.StatusOK), `name="password"`)

@@ -121,7 +121,7 @@ func TestPlansCountPatternGrants(t *testing.T) {
 		{"application.revoke-grant", w.App.ID + "/pay*", "2 contexts", "No other application"},
 		{"application.revoke-grant", w.App.ID + "/kv/pay/*", "these secrets", ""},
 	} {
-		plan, err := w.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(w.owner), c.action, c.target)
+		plan, err := w.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(w.owner), c.action, c.target, nil)
 		w.must(err)
 		if text := testbed.Effects(plan); !strings.Contains(text, c.says) || c.omits != "" && strings.Contains(text, c.omits) {
 			t.Errorf("%s of %s: got effects %q, want them to contain %q and omit %q",

@@ -151,7 +151,7 @@ func TestPreviewOfANamedKeyOmitsGrantsThatDoNotCoverIt(t *testing.T) {
 	e.finalize()
 	e.create(e.developer, "uncovered", "open")
 
-	plan, err := e.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(e.admin), "key.disable", "invoices")
+	plan, err := e.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(e.admin), "key.disable", "invoices", nil)
 	e.Check(err)
 	if effects := testbed.Effects(plan); !strings.Contains(effects, "earlier") || strings.Contains(effects, "uncovered") {
 		t.Errorf("got %q, want only the application whose grant covers the key", effects)

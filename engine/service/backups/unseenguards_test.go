@@ -68,7 +68,7 @@ func TestRetirementPreviewReportsUnseenWrites(t *testing.T) {
 	k.fork()
 	k.wantFinding("backup-unseen-writes", lost)
 
-	plan, err := k.Engine.Confirmation.PlanAction(t.Context(), k.OperatorCall(), "cluster.master-key-retire", "2")
+	plan, err := k.Engine.Confirmation.PlanAction(t.Context(), k.OperatorCall(), "cluster.master-key-retire", "2", nil)
 	k.Check(err)
 	if text := testbed.Effects(plan); !strings.Contains(text, "will be rejected") || !strings.Contains(text, lost) {
 		t.Errorf("the preview is %q, want a rejection that names %s", text, lost)

@@ -22,12 +22,8 @@ import (
 
 // PlanAction previews a destructive operation: it returns the effects that the named operation (see package impact) would
 // have on target, without performing it. The caller must be authorized for the operation itself.
-func (s *Service) PlanAction(ctx context.Context, c *usecase.Call, name, target string) (*impact.Plan, error) {
-	return s.PlanActionWith(ctx, c, name, target, nil)
-}
-
-// PlanActionWith is like PlanAction for a request that names its waiting period, unless waitDays is nil.
-func (s *Service) PlanActionWith(ctx context.Context, c *usecase.Call, name, target string, waitDays *int) (*impact.Plan, error) {
+// waitDays is the waiting period that the request names, or nil.
+func (s *Service) PlanAction(ctx context.Context, c *usecase.Call, name, target string, waitDays *int) (*impact.Plan, error) {
 	r := c.Begin(rbac.PlanAction)
 	r.Resource = target
 	if i := strings.Index(target, "pkcs11:"); i >= 0 {

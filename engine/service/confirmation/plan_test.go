@@ -107,7 +107,7 @@ func TestActionPlans(t *testing.T) {
 		if !ok || want.says == "" {
 			continue
 		}
-		p, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(owner.Subject), a.Name, want.target)
+		p, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(owner.Subject), a.Name, want.target, nil)
 		if err != nil || !strings.Contains(testbed.Effects(p), want.says) || p.Name == "" || strings.Contains(testbed.Effects(p), "%!") {
 			t.Errorf("%s: %v: %+v, want %q", a.Name, err, p, want.says)
 			continue
@@ -119,11 +119,11 @@ func TestActionPlans(t *testing.T) {
 		if err := w.Engine.Confirmation.CheckPlan(ctx, testbed.CallOf(owner.Subject), a.Action, p.Digest()); err != nil {
 			t.Errorf("%s is another a second later: %v", a.Name, err)
 		}
-		if _, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(bob.Subject), a.Name, want.target); !errors.Is(err, fault.Forbidden) && !rbac.UserMay([]entity.Role{entity.Developer}, a.Action) {
+		if _, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(bob.Subject), a.Name, want.target, nil); !errors.Is(err, fault.Forbidden) && !rbac.UserMay([]entity.Role{entity.Developer}, a.Action) {
 			t.Errorf("%s is told to who may not do it: %v", a.Name, err)
 		}
 	}
-	if p, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(owner.Subject), "key.suspend", version); err != nil || !strings.Contains(testbed.Effects(p), w.App.Name+" used this version in the last 30 days: 3 calls") {
+	if p, err := w.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(owner.Subject), "key.suspend", version, nil); err != nil || !strings.Contains(testbed.Effects(p), w.App.Name+" used this version in the last 30 days: 3 calls") {
 		t.Errorf("key.suspend plan: got %+v, %v, want 3 recent calls by %s", p, err, w.App.Name)
 	}
 }
@@ -134,7 +134,7 @@ func TestStalePlanIsRejected(t *testing.T) {
 	a := testbed.NewAppFixture(t)
 	ctx := t.Context()
 	plan := func() *impact.Plan {
-		p, err := a.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(a.Admin), "context.disable", "open")
+		p, err := a.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(a.Admin), "context.disable", "open", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,10 +160,10 @@ func TestStalePlanIsRejected(t *testing.T) {
 	if err := check(rbac.DeleteContext, plan().Digest()); !errors.Is(err, fault.Malformed) {
 		t.Errorf("the plan of another act: %v", err)
 	}
-	if _, err := a.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(a.Admin), "incident.person", "x"); !errors.Is(err, fault.Malformed) {
+	if _, err := a.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(a.Admin), "incident.person", "x", nil); !errors.Is(err, fault.Malformed) {
 		t.Errorf("an act with a plan of its own: %v", err)
 	}
-	if _, err := a.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(a.Admin), "context.disable", "elsewhere"); !errors.Is(err, fault.NotFound) {
+	if _, err := a.Engine.Confirmation.PlanAction(ctx, testbed.CallOf(a.Admin), "context.disable", "elsewhere", nil); !errors.Is(err, fault.NotFound) {
 		t.Errorf("no such context: %v", err)
 	}
 }
@@ -174,7 +174,7 @@ func TestPlansOfOwnApplications(t *testing.T) {
 	a := testbed.NewAppFixture(t)
 	others := a.Create(a.Admin, applications.ApplicationSpec{Name: "other", Grants: testbed.FullGrants("open")})
 	plan := func(act, target string) error {
-		_, err := a.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(a.Developer), act, target)
+		_, err := a.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(a.Developer), act, target, nil)
 		return err
 	}
 	for act, more := range map[string]string{"application.disable": "", "application.revoke-grant": "/open"} {
@@ -209,7 +209,7 @@ func TestPlanReportsAnIncompleteListOfCallers(t *testing.T) {
 		"unattributed": {Usage: audit.Usage{CountsUses: true, Unattributed: true}},
 	} {
 		found = result
-		p, err := w.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(owner.Subject), "key.suspend", version)
+		p, err := w.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(owner.Subject), "key.suspend", version, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

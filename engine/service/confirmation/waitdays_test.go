@@ -24,7 +24,7 @@ func TestPreviewUsesTheRequestedWaitingPeriod(t *testing.T) {
 			id := w.ActiveKey("orders")
 			w.Rotate("orders")
 
-			plan, err := w.Engine.Confirmation.PlanActionWith(t.Context(), w.Owner(), "key.destroy", id, &days)
+			plan, err := w.Engine.Confirmation.PlanAction(t.Context(), w.Owner(), "key.destroy", id, &days)
 			w.Check(err)
 			w.Check(w.Engine.Confirmation.CheckPlan(t.Context(), w.Owner(), rbac.DestroyVersion, plan.Digest()))
 			w.Check(testbed.Second(w.Engine.KeyVersions.DestroyVersion(t.Context(), w.Owner(), id, "retired", &days)))
@@ -44,7 +44,7 @@ func TestPreviewValidatesTheWaitingPeriod(t *testing.T) {
 	owner := w.Account(w.Tenant, "ann", entity.Owner, entity.Operator)
 	preview := func(act, target string, days *int) (string, error) {
 		call := w.SignedIn(owner)
-		plan, err := w.Engine.Confirmation.PlanActionWith(t.Context(), call, act, target, days)
+		plan, err := w.Engine.Confirmation.PlanAction(t.Context(), call, act, target, days)
 		if err != nil {
 			return "", err
 		}

@@ -50,7 +50,7 @@ func TestInvariant27VersionInServiceIsNotDestroyed(t *testing.T) {
 					takeStep(w, step, id)
 				}
 
-				plan, err := w.Engine.Confirmation.PlanAction(t.Context(), w.Owner(), "key.destroy", id)
+				plan, err := w.Engine.Confirmation.PlanAction(t.Context(), w.Owner(), "key.destroy", id, nil)
 				w.Check(err)
 				if warns := strings.Contains(testbed.Effects(plan), "unless it is forced"); warns == allowed {
 					t.Errorf("the preview is %q, want a request that is allowed: %v", testbed.Effects(plan), allowed)

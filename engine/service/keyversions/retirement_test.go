@@ -176,7 +176,7 @@ func TestInvariant27RetirementWaitsForMessageKeys(t *testing.T) {
 	for _, want := range []bool{true, false} {
 		texts := map[string]string{}
 		for act, target := range map[string]string{"key.destroy": rotated.Previous, "context.minimum-version": "orders/2"} {
-			plan, err := w.Engine.Confirmation.PlanAction(ctx, w.Owner(), act, target)
+			plan, err := w.Engine.Confirmation.PlanAction(ctx, w.Owner(), act, target, nil)
 			w.Check(err)
 			texts["preview of "+act] = testbed.Effects(plan)
 		}

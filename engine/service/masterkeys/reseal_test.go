@@ -270,7 +270,7 @@ func TestKeysThatNoResealReleasesAreNamed(t *testing.T) {
 	r.rotate(masterkeys.RotationSpec{})
 
 	r.rehearse(r.backUp())
-	plan, err := r.Engine.Confirmation.PlanAction(t.Context(), r.Operator, "cluster.master-key-reseal", "2")
+	plan, err := r.Engine.Confirmation.PlanAction(t.Context(), r.Operator, "cluster.master-key-reseal", "2", nil)
 	r.Check(err)
 	if text := testbed.Effects(plan); !strings.Contains(text, "only a backup") || !strings.Contains(text, "off-site") {
 		t.Errorf("the plan is %q, want the warnings about deterministic keys and the off-site copy", text)
@@ -280,7 +280,7 @@ func TestKeysThatNoResealReleasesAreNamed(t *testing.T) {
 	testbed.WantError(t, r.retire(2), fault.Conflict, deterministic)
 	testbed.WantError(t, r.retire(2), fault.Conflict, wrapped)
 
-	plan, err = r.Engine.Confirmation.PlanAction(t.Context(), r.Operator, "cluster.master-key-retire", "2")
+	plan, err = r.Engine.Confirmation.PlanAction(t.Context(), r.Operator, "cluster.master-key-retire", "2", nil)
 	r.Check(err)
 	if text := testbed.Effects(plan); !strings.Contains(text, wrapped) {
 		t.Errorf("the plan is %q, want it to predict the rejection", text)

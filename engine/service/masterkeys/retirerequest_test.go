@@ -71,7 +71,7 @@ func TestLosingBackupsIsPartOfTheRetirementRequest(t *testing.T) {
 		return list[0]
 	}
 
-	plan, err := r.Engine.Confirmation.PlanAction(t.Context(), r.SignedIn(ann), "cluster.master-key-retire", "2")
+	plan, err := r.Engine.Confirmation.PlanAction(t.Context(), r.SignedIn(ann), "cluster.master-key-retire", "2", nil)
 	if err != nil || !strings.Contains(fmt.Sprint(plan.Effects), "fails unless it is forced") {
 		t.Errorf("the preview is %+v, %v, want the guard's verdict", plan, err)
 	}
@@ -138,7 +138,7 @@ func TestRetirementPreviewPredictsTheRejection(t *testing.T) {
 	r.must(r.Engine.MasterKeys.ReportDiskSealed(t.Context(), 3))
 
 	preview := func() string {
-		plan, err := r.Engine.Confirmation.PlanAction(t.Context(), r.Operator, "cluster.master-key-retire", "2")
+		plan, err := r.Engine.Confirmation.PlanAction(t.Context(), r.Operator, "cluster.master-key-retire", "2", nil)
 		r.must(err)
 		return testbed.Effects(plan)
 	}

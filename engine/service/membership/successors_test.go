@@ -171,7 +171,7 @@ func TestEveryLossOfAnApproverIsReported(t *testing.T) {
 
 	for _, operation := range []string{"user.disable", "user.delete", "user.password-reset"} {
 		for user, want := range map[string]bool{ann: true, "user_cyd": false} {
-			plan, err := w.Engine.Confirmation.PlanAction(t.Context(), w.as("bob"), operation, user)
+			plan, err := w.Engine.Confirmation.PlanAction(t.Context(), w.as("bob"), operation, user, nil)
 			w.Check(err)
 			if strings.Contains(fmt.Sprint(plan.Effects), "rules for settings.change") != want {
 				t.Errorf("%s %s: got %v, want a warning: %t", operation, user, plan.Effects, want)

@@ -69,7 +69,7 @@ func TestSwitchOver(t *testing.T) {
 	}
 	wantCheck := func(act, target, want string) {
 		t.Helper()
-		p, err := c.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(c.Operator.Subject), act, target)
+		p, err := c.Engine.Confirmation.PlanAction(t.Context(), testbed.CallOf(c.Operator.Subject), act, target, nil)
 		if err != nil || !strings.Contains(testbed.Effects(p), want) {
 			t.Fatalf("%s %s: got %+v and %v, want %q", act, target, p, err, want)
 		}

@@ -27,7 +27,7 @@ import (
 func TestAdoptionPlanBindsThePublicKey(t *testing.T) {
 	n, _ := testbed.NewAdoptionNode(t)
 	plan := func() string {
-		p, err := n.Engine.Confirmation.PlanAction(t.Context(), enginetest.UserCall(testbed.Adopter), "key.adopt", "pki/pkcs11:object=ca")
+		p, err := n.Engine.Confirmation.PlanAction(t.Context(), enginetest.UserCall(testbed.Adopter), "key.adopt", "pki/pkcs11:object=ca", nil)
 		n.Check(err)
 		return p.Digest()
 	}
@@ -49,7 +49,7 @@ func TestAdoptionPlanDoesNotAuditAPIN(t *testing.T) {
 	n, _ := testbed.NewAdoptionNode(t)
 	for _, scheme := range []string{"pkcs11:", "PKCS11:", ""} {
 		target := "absent/" + scheme + "object=ca?pin-value=hunter2"
-		if _, err := n.Engine.Confirmation.PlanAction(t.Context(), enginetest.UserCall(testbed.Adopter), "key.adopt", target); err == nil {
+		if _, err := n.Engine.Confirmation.PlanAction(t.Context(), enginetest.UserCall(testbed.Adopter), "key.adopt", target, nil); err == nil {
 			t.Errorf("%s was accepted", target)
 		}
 		records := n.Audit.Records()

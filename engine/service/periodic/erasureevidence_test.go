@@ -128,7 +128,7 @@ func TestVaultDeletionCoversVersionsWithAReason(t *testing.T) {
 
 func (w *erasures) preview(operation, target string) string {
 	w.T.Helper()
-	plan, err := w.Engine.Confirmation.PlanAction(w.T.Context(), w.Owner(), operation, target)
+	plan, err := w.Engine.Confirmation.PlanAction(w.T.Context(), w.Owner(), operation, target, nil)
 	w.Check(err)
 
 	var text strings.Builder

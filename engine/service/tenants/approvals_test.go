@@ -53,7 +53,7 @@ func TestApprovals(t *testing.T) {
 	if _, p, err := w.Engine.Confirmation.Approval(ctx, stranger, asked.ID); !errors.Is(err, fault.NotFound) {
 		t.Errorf("another tenant reads the impact: %+v, %v", p, err)
 	}
-	if p, err := w.Engine.Confirmation.PlanAction(ctx, stranger, "approval.decide", asked.ID); !errors.Is(err, fault.NotFound) {
+	if p, err := w.Engine.Confirmation.PlanAction(ctx, stranger, "approval.decide", asked.ID, nil); !errors.Is(err, fault.NotFound) {
 		t.Errorf("another tenant reads the plan: %+v, %v", p, err)
 	}
 	if got, err := decide(first, true); err != nil || got.State != entity.ApprovalPending {

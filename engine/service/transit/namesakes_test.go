@@ -149,7 +149,7 @@ func TestMinimumVersionWarnsOfNamesake(t *testing.T) {
 	// check sets the minimum by each route, and expects the advice exactly while the namesake's values are accepted.
 	check := func(noun, name string, want bool) {
 		t.Helper()
-		plan, err := e.Confirmation.PlanAction(ctx, w.Owner(), noun+".minimum-version", name)
+		plan, err := e.Confirmation.PlanAction(ctx, w.Owner(), noun+".minimum-version", name, nil)
 		w.Check(err)
 		info, err := w.ConfigureTransitKey(name, transit.KeyConfig{MinDecryptionVersion: new(uint32(2))})
 		w.Check(err)
