@@ -44,6 +44,8 @@ type fakeNode struct {
 	count  int    // number of requests
 	fence  string // reported revocation delay, in microseconds
 	waits  bool   // respond to writes with a pending approval
+
+	written string // the last write of the latest command, which may then read its result
 }
 
 // header is the header of a fake ciphertext.
@@ -123,7 +125,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, 401, "unauthenticated")
 	case status != 0:
 		writeProblem(w, status, code)
-	case waits:
+	case waits && r.Method != http.MethodGet:
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusAccepted)
 		_, _ = io.WriteString(w, cannedApproval)
@@ -151,6 +153,9 @@ func (n *fakeNode) record(r *http.Request, body []byte) {
 	followsUp := r.URL.Path == "/api/v1/overview" || r.URL.Path == "/api/v1/session" || checksForGaps
 	if !followsUp {
 		n.last = r.Method + " " + r.URL.RequestURI() + " " + string(body)
+	}
+	if r.Method != http.MethodGet {
+		n.written = n.last
 	}
 	n.count++
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,6 +81,12 @@ func checkCode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: code N command args...")
 	}
+	if node, ok := ts.Value("node").(*fakeNode); ok {
+		node.mu.Lock()
+		node.written = ""
+		node.mu.Unlock()
+	}
+
 	got := exitCodeOf(ts, args[1:])
 	for range 4 {
 		if args[0] != "0" || got != exitCodeNotReady {
@@ -112,7 +119,7 @@ func exitCodeOf(ts *testscript.TestScript, args []string) string {
 	return "0"
 }
 
-// checkLastRequest implements `asked REGEXP`, which matches the method, path and body of the last request. `! asked`
+// checkLastRequest implements `asked REGEXP`, which matches the method, path and body of the last request or write. `! asked`
 // expects no requests.
 func checkLastRequest(ts *testscript.TestScript, neg bool, args []string) {
 	node, ok := ts.Value("node").(*fakeNode)
@@ -124,7 +131,7 @@ func checkLastRequest(ts *testscript.TestScript, neg bool, args []string) {
 	switch {
 	case neg && node.count > 0:
 		ts.Fatalf("the node was asked: %s", node.last)
-	case !neg && !regexp.MustCompile(args[0]).MatchString(node.last):
+	case !neg && !slices.ContainsFunc([]string{node.last, node.written}, regexp.MustCompile(args[0]).MatchString):
 		ts.Fatalf("the last request is %q", node.last)
 	}
 }
