@@ -152,7 +152,7 @@ func TestFirstRun(t *testing.T) {
 	joins.fillIn("invitation", invitation)
 	joins.fillIn("config.cluster.name", "node-2")
 	joins.click("Request to join")
-	until(t, "the digits", func() bool { return strings.Contains(joins.pageText(), "approve the request") })
+	until(t, "the digits", func() bool { return strings.Contains(joins.pageText(), "Fingerprint") })
 	capturePage(joins, string(axe), "setup-joining", "/console/setup/joining?still=yes")
 	fingerprint := joins.found(`Fingerprint\s+([0-9a-f ]+)`)
 	joins.click("Refresh")
