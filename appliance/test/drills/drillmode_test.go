@@ -98,6 +98,7 @@ func (s *site) practiceSiteRestore(m *host) {
 	s.follow(sectionCommands(s.t, "drill", "Practice a site restore"), m)
 	s.target = m
 	s.signIn("rescuer")
+	s.mustRun(fmt.Sprintf("cryptoserve passwd --current-file <(printf '%s') --password-file <(printf 'a password of their own')", password))
 	s.checkDrill(m)
 	s.follow(s.endOfDrill(m)[:2], m)
 }
