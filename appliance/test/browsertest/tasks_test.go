@@ -315,6 +315,7 @@ func (w *workday) approve() {
 	version := b.found(`(?m)^1\t.*(key_cards_[0-9a-f]+)`)
 	b.follow(version, "Destroy")
 	b.fillIn("reason", "all data was re-encrypted")
+	b.check("force", "yes") // the version was used a moment ago
 	b.fillIn("confirm", version)
 	b.confirm("Destroy")
 	b.requireTitle("Approval required")
