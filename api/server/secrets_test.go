@@ -126,7 +126,9 @@ func TestSecretPlans(t *testing.T) {
 			t.Errorf("%s: %s, want %d", target, a.Status, want)
 		}
 	}
-	for act, request := range map[string]string{"secret.delete": deleteFirst, "secret.destroy": destroyFirst} {
+	// A version that awaits destruction cannot be deleted, so the order matters.
+	for _, step := range [][2]string{{"secret.delete", deleteFirst}, {"secret.destroy", destroyFirst}} {
+		act, request := step[0], step[1]
 		for target, want := range map[string]int{"shop/token@1": 400, "shop/db/main@2": 400, "shop/db/main@1": 200} {
 			if a := f.run(request, withHeader(wire.PlanHeader, plan(act, target).Plan)); a.StatusCode != want {
 				t.Errorf("%s with the plan for %s: %s, want %d", act, target, a.Status, want)
