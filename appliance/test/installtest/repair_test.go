@@ -49,7 +49,7 @@ func (s *site) requireRepaired(m *host) {
 }
 
 func (s *site) respondToIncidents() {
-	for user, flag := range map[string]string{"dave": "--revoke-keys", "erin": "--overlap"} {
+	for user, flag := range map[string]string{"dave": "--revoke-applications", "erin": "--overlap"} {
 		s.alice("echo a long enough password | cryptoserve user create " + user + " --role developer --password-file -")
 		preview := s.alice(s.line(runbook("incidents"), "--dry-run", "USER", user+" --output json"))
 		s.follow(nil, "incidents", "--plan", "USER", user, "PLAN", s.match(`"plan": "(\w+)"`, preview))
