@@ -50,7 +50,12 @@ var defaultTriggers = map[int]trigger{
 	409: conflictingState,
 	411: requestRange("bytes=1-2", false),
 	413: func(_ *statusTest, r *http.Request) { setBody(r, strings.Repeat(" ", 2*statusBodyLimit)) },
-	415: func(_ *statusTest, r *http.Request) { r.Header.Set("Content-Type", "text/plain") },
+	415: func(_ *statusTest, r *http.Request) {
+		if r.Method == http.MethodDelete && r.ContentLength == 0 { // an optional body needs a type only if it is present
+			setBody(r, "{}")
+		}
+		r.Header.Set("Content-Type", "text/plain")
+	},
 	416: requestRange("bytes=6-", true),
 	429: exhaustRateLimit,
 	431: func(_ *statusTest, r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 17<<10)) },
