@@ -35,9 +35,6 @@ func (p *planner) planApplications() {
 		switch found := p.state.findApplications(app.Name, environment); {
 		case environment == nil && (uses[app.Name] > 1 || len(found) > 1):
 			p.reject(path+".name", "several applications are named %q; add the environment field", app.Name)
-		case environment == nil && len(found) == 1 && p.matchesSuccessor(found[0]):
-			p.reject(path+".name", "an application named %q was deleted outside 'apply', and the remaining one is in "+
-				"environment %q; add the environment field", app.Name, found[0].Environment)
 		case len(found) > 1:
 			p.reject(path+".name", "applications %s and %s both have this name and environment; delete one with "+
 				"'cryptoserve app delete ID', or remove this entry", found[0].ID, found[1].ID)
@@ -76,7 +73,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 
 	p.checkGrantOmissions(path, &declared, &current, &want, markOf(&stored))
 
-	withdrawn := p.withdrawalsOf(&stored)
+	withdrawn := p.withdrawalsOf(path, &stored)
 	p.holdBackGrants(withdrawn, &want, &current)
 	want.sortGrants()
 	p.deferGrants(&want, &current)

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -43,11 +44,16 @@ func (p *planner) holdsDeletedApplication(path string, app *Application) bool {
 	return p.holdsDigest(entity.DeletedName(entity.DeletedApplication, app.Name, app.Environment))
 }
 
-// matchesSuccessor reports whether an entry without an environment may describe a deleted application instead of the stored
-// one. A successor in the same environment has a mark of its own.
-func (p *planner) matchesSuccessor(stored wire.Application) bool {
-	sameEnvironment := p.holdsDigest(entity.DeletedName(entity.DeletedApplication, stored.Name, stored.Environment))
-	return p.holdsDeleted(stored.Name, entity.DeletedApplication) && !sameEnvironment
+// mayDescribeDeleted reports whether an entry may have been written for a deleted application in another environment than
+// the stored one. A successor in the same environment has a mark of its own.
+func (p *planner) mayDescribeDeleted(path string, stored *wire.Application) bool {
+	if stored.ID == "" || p.has(path+".environment") {
+		return false
+	}
+
+	name := entity.DeletedName(entity.DeletedApplication, stored.Name)
+	own := entity.DeletedName(entity.DeletedApplication, stored.Name, stored.Environment)
+	return slices.ContainsFunc(p.state.deleted, func(digest string) bool { return strings.HasPrefix(digest, name) && digest != own })
 }
 
 // holdsIssuer reports whether the plan holds back the creation of a declared issuer.
@@ -61,10 +67,16 @@ func (p *planner) holdsDigest(prefix string) bool {
 	return !p.forced && slices.ContainsFunc(p.state.deleted, matches)
 }
 
-// withdrawalsOf returns what the plan must not give back to an application.
-func (p *planner) withdrawalsOf(a *wire.Application) entity.Withdrawals {
+// withdrawalsOf returns what an entry must not give back to an application.
+func (p *planner) withdrawalsOf(path string, a *wire.Application) entity.Withdrawals {
 	if p.forced {
 		return entity.Withdrawals{}
+	}
+
+	if p.mayDescribeDeleted(path, a) {
+		p.warnings = append(p.warnings, fmt.Sprintf("an application named %q was deleted outside 'apply', so its entry adds no "+
+			"access to the one in environment %q; add the environment field", a.Name, a.Environment))
+		return entity.EverythingWithdrawn()
 	}
 	return markOf(a)
 }

@@ -308,8 +308,43 @@ func TestReplacementInAnotherEnvironmentGetsNoOldAccess(t *testing.T) {
 	n.Check(errorOf(n.owner.CreateApplication(t.Context(), replacement)))
 	n.Check(n.owner.DeleteApplication(t.Context(), compromised))
 
-	if _, err := n.tryPlan(n.owner, shopManifest); err == nil || !strings.Contains(err.Error(), "add the environment field") {
-		t.Errorf("got %v, want a request for the environment", err)
+	n.checkShopGainsNothing()
+}
+
+func TestEarlierDeletionInTheSameEnvironmentHidesNoLaterOne(t *testing.T) {
+	n := newShopTenant(t)
+	ctx, compromised := t.Context(), n.shop().ID
+
+	staging, err := n.owner.CreateApplication(ctx, wire.CreateApplicationRequest{Name: "shop", Environment: "staging", Keyless: true})
+	n.Check(err)
+	n.Check(n.owner.DeleteApplication(ctx, staging.Application.ID))
+	n.force("applications: [{name: shop, environment: staging, grants: [{context: other, encrypt: true}]}]")
+	n.Check(n.owner.DeleteApplication(ctx, compromised))
+
+	n.checkShopGainsNothing()
+}
+
+// checkShopGainsNothing applies an entry without an environment, which was written for a deleted application.
+func (n *tenant) checkShopGainsNothing() {
+	n.t.Helper()
+	plan := n.apply(shopManifest)
+	if plan.Count(Held) == 0 || !strings.Contains(encode(plan.Warnings), "add the environment field") {
+		n.t.Errorf("got %s, want changes held back and a request for the environment", encode(plan))
+	}
+
+	if shop := n.export().Applications[0]; len(shop.ClientKeys)+len(shop.Bindings) > 0 {
+		n.t.Errorf("got %s, want no credentials", encode(shop))
+	}
+}
+
+func TestDeletionInAnotherEnvironmentLeavesAnUnchangedEntryAlone(t *testing.T) {
+	n := newShopTenant(t)
+	other, err := n.owner.CreateApplication(t.Context(), wire.CreateApplicationRequest{Name: "shop", Environment: "dev", Keyless: true})
+	n.Check(err)
+	n.Check(n.owner.DeleteApplication(t.Context(), other.Application.ID))
+
+	if plan := n.apply(shopManifest); len(plan.Changes) > 0 {
+		t.Errorf("got %s, want no changes", encode(plan))
 	}
 }
 

@@ -96,15 +96,16 @@ func (w Withdrawals) Pruning(removed []Entitlement) Withdrawals {
 	return next
 }
 
-// Forcing returns the mark after a forced manifest has restored blocked entitlements. The entries for a whole kind are
-// cleared too, because they would block the manifest's later additions.
+// Forcing returns the mark after a forced manifest has restored blocked entitlements. The mark of a deletion is cleared for
+// every kind, because it would block the manifest's later additions.
 func (w Withdrawals) Forcing(restored []Entitlement) Withdrawals {
 	if len(restored) == 0 {
 		return w
 	}
 
+	wasDeleted := len(Uncovered(EverythingWithdrawn().Revoked, w.Revoked)) == 0
 	revoked := slices.DeleteFunc(slices.Clone(w.Revoked), func(e Entitlement) bool {
-		return e.isWholeKind() || slices.ContainsFunc(restored, e.overlaps)
+		return wasDeleted && e.isWholeKind() || slices.ContainsFunc(restored, e.overlaps)
 	})
 	return Withdrawals{Revoked: revoked}.Pruning(w.Pruned)
 }
