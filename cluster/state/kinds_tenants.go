@@ -264,8 +264,10 @@ func afterUserReplaced(txn *memdb.Txn, old, next *entity.User) {
 	credentialsChanged := next.Password != old.Password || next.Contained != old.Contained
 	// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
 	disabledWithoutUndo := next.Status != entity.Enabled && !next.Stamps.RolledBack
-	// This also reaches the sessions that were used or created after planner.logOut had listed them.
-	mustLogInAgain := since9(txn) && next.Issuer != "" && next.Revision != old.Revision && !next.Stamps.RolledBack
+	// This also reaches the sessions that were used or created after planner.logOut had listed them. Its write keeps the
+	// rollback flag, which a rollback and its undo both change.
+	sameRollback := next.Stamps.RolledBack == old.Stamps.RolledBack
+	mustLogInAgain := since9(txn) && next.Issuer != "" && next.Revision != old.Revision && sameRollback
 	if credentialsChanged || disabledWithoutUndo || mustLogInAgain {
 		revokeSessions(txn, old.ID, [32]byte{})
 	}

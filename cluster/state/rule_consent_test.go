@@ -44,3 +44,34 @@ func TestWithdrawnConsentEndsSessions(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreLogsOutUnlessItRollsBackOrUndoes(t *testing.T) {
+	for name, c := range map[string]struct{ was, is, keepsSession bool }{
+		"logout":                  {false, false, false},
+		"logout after a rollback": {true, true, false},
+		"rollback":                {false, true, true},
+		"undo":                    {true, false, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := atVersion(stampedWorld(t), 9)
+			old := entity.User{
+				ID: "sso", Tenant: "ten-a", Name: "sso", Status: entity.Enabled, CreatedAt: 50,
+				Roles: []entity.Role{entity.Admin}, Issuer: "ldap:corp", Subject: "sso",
+			}
+			session := entity.Session{Hash: [32]byte{90}, User: old.ID, Tenant: old.Tenant, CreatedAt: 50, ExpiresAt: 1 << 50}
+			mustApply(t, db, command.CreateUser{User: old}, command.CreateSession{Session: session})
+
+			next := old
+			next.Revision++
+			old.Stamps.RolledBack, next.Stamps.RolledBack = c.was, c.is
+
+			txn := db.Txn(true)
+			afterUserReplaced(txn, &old, &next)
+			txn.Commit()
+
+			if kept := len(tenantA(db).Sessions(old.ID)) == 1; kept != c.keepsSession {
+				t.Errorf("the session is kept: %t, want %t", kept, c.keepsSession)
+			}
+		})
+	}
+}
