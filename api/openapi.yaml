@@ -12961,7 +12961,7 @@ components:
         previous_secret_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SecretGrant" } }
         signing_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SigningGrant" }, description: "If omitted, the signing grants are unchanged." }
         previous_signing_grants: { type: array, maxItems: 256, items: { $ref: "#/components/schemas/SigningGrant" } }
-        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "The revision that the update is based on. If the application has changed since, the request fails with a conflict. If 0 or omitted, the update replaces whatever is stored." }
+        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "The revision that the update is based on. If the application has changed since, the request fails with a conflict. If 0 or omitted, it fails if another user made the last update, unless previous_grants is set." }
     IssuedApplication:
       type: object
       description: >-
@@ -13758,7 +13758,7 @@ components:
             The operations that the policy applies to, such as crypto.encrypt, or the classes protect and process. If
             empty or omitted, it applies to all.
         enabled: { type: boolean, default: true, description: Whether the policy is enabled. The default is true. }
-        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "The revision that the update is based on. If the policy has changed since, the request fails with a conflict. If 0 or omitted, the update replaces whatever is stored." }
+        revision: { type: integer, format: uint32, minimum: 0, maximum: 4294967295, description: "The revision that the update is based on. If the policy has changed since, the request fails with a conflict. If 0 or omitted, it fails if another user made the last update." }
     CreatePolicyRequest:
       type: object
       additionalProperties: false

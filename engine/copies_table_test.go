@@ -90,7 +90,7 @@ var settingsTypes = map[string]settingsType{
 	"manifest.TransitKey":         {},
 
 	// Policies.
-	"entity.Policy":       {other: "Tenant Name CreatedAt UpdatedAt Stamps", notCopies: "manifest.planner.checkPolicy"},
+	"entity.Policy":       {other: "Tenant Name CreatedAt UpdatedAt Editor Stamps", notCopies: "manifest.planner.checkPolicy"},
 	"policies.PolicySpec": {notCopies: "policies.DefaultPolicies policies.Service.replayPolicy"},
 	"wire.Policy":         {other: "Revision CreatedAt UpdatedAt Warnings"},
 	"wire.PolicySpec":     {other: "Revision", notCopies: "cryptoserve.policyOptions.register"},
@@ -100,7 +100,7 @@ var settingsTypes = map[string]settingsType{
 	"entity.Application": {
 		other: "ID Tenant Name Environment Status CreatedAt CreatedBy KeyID PublicKey SealedKey Certificate NotBefore " +
 			"Proved DisabledByAdmin RevokedByAdmin ClientKeys ClientKeysAdded TokensIssued KMIPCertificate KeyIssuedBy " +
-			"CertificateIssuedBy OnlyRestored Rekeyed Contained Overlap DisabledByManifest Withdrawn Stamps",
+			"CertificateIssuedBy OnlyRestored Rekeyed Contained Overlap Editor DisabledByManifest Withdrawn Stamps",
 		omits: map[string]string{
 			"applications.Service.ChangeApplication entity.Application.SetPatternGrants": "",
 			"state.changeApplication entity.Application.SetPatternGrants":                "",

@@ -44,6 +44,23 @@ func TestInvariant29UpdateLeavesOtherFields(t *testing.T) {
 	}
 }
 
+func TestUpdateWithoutRevisionUndoesNoOtherUsersEdit(t *testing.T) {
+	t.Parallel()
+
+	for name, record := range editedRecords {
+		if !record.optionalRevision {
+			continue
+		}
+
+		for i, edit := range record.edits {
+			t.Run(name+"/"+edit.field, func(t *testing.T) {
+				t.Parallel()
+				record.checkOutdatedWithoutRevision(t, edit, record.edits[(i+1)%len(record.edits)])
+			})
+		}
+	}
+}
+
 // editedRecord describes a record and an edit for each of its fields.
 type editedRecord struct {
 	prepare func(*fixture)
@@ -81,6 +98,23 @@ func (r *editedRecord) checkOutdated(t *testing.T, edit, other fieldEdit) {
 	f.mustRun(r.request(f, other, true))
 	reply := f.run(outdated)
 	checkChanged(t, "outdated", before, r.fields(f), editsThatHold(t, reply, edit, other)...)
+}
+
+func (r *editedRecord) checkOutdatedWithoutRevision(t *testing.T, edit, other fieldEdit) {
+	f := r.open(t)
+	before := r.fields(f)
+	outdated := r.request(f, edit, false)
+
+	if reply := f.run(r.request(f, other, true), withToken(sessionToken(bob))); reply.StatusCode != http.StatusOK {
+		t.Fatalf("the other user's edit: got %s: %s, want 200", reply.Status, reply.body)
+	}
+
+	f.mustRun(r.request(f, other, false)) // repeats the stored values
+	f.expectResponse(outdated, http.StatusConflict, "revision")
+	checkChanged(t, "rejected", before, r.fields(f), other)
+
+	f.mustRun(r.request(f, edit, true))
+	f.mustRun(outdated) // the last edit is now the caller's own
 }
 
 func (r *editedRecord) checkOverlapping(t *testing.T, edit, other fieldEdit) {

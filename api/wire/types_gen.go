@@ -3109,7 +3109,7 @@ type ChangeApplicationRequest struct {
 	SigningGrants         *[]SigningGrant `json:"signing_grants,omitzero"`
 	PreviousSigningGrants *[]SigningGrant `json:"previous_signing_grants,omitzero"`
 	// The revision that the update is based on. If the application has changed since, the request fails with a
-	// conflict. If 0 or omitted, the update replaces whatever is stored.
+	// conflict. If 0 or omitted, it fails if another user made the last update, unless previous_grants is set.
 	Revision uint32 `json:"revision,omitempty"`
 }
 
@@ -3749,7 +3749,7 @@ type PolicySpec struct {
 	// Whether the policy is enabled. The default is true.
 	Enabled *bool `json:"enabled,omitzero"`
 	// The revision that the update is based on. If the policy has changed since, the request fails with a conflict. If
-	// 0 or omitted, the update replaces whatever is stored.
+	// 0 or omitted, it fails if another user made the last update.
 	Revision uint32 `json:"revision,omitempty"`
 }
 

@@ -112,8 +112,13 @@ func resetGrants(ctx context.Context, owner *client.Client, app *entity.Applicat
 		signing = append(signing, wire.SigningGrant(g))
 	}
 
-	_, err := owner.ChangeApplication(ctx, app.ID, wire.ChangeApplicationRequest{
-		Team: app.Team, Description: app.Description, Grants: []wire.Grant{},
+	current, err := owner.Application(ctx, app.ID)
+	if err != nil {
+		return err
+	}
+
+	_, err = owner.ChangeApplication(ctx, app.ID, wire.ChangeApplicationRequest{
+		Team: app.Team, Description: app.Description, Grants: []wire.Grant{}, Revision: current.Revision,
 		PrefixGrants: &prefixes, SecretGrants: &secrets, SigningGrants: &signing,
 	})
 	return err

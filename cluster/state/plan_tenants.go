@@ -155,6 +155,7 @@ func (p *planner) addBesidePolicy(current, lost *entity.Policy) {
 	sameRule.Stamps = current.Stamps
 	sameRule.CreatedAt = current.CreatedAt
 	sameRule.UpdatedAt = current.UpdatedAt
+	sameRule.Editor = current.Editor
 
 	next := *lost
 	next.Name = fmt.Sprintf("%.40s-restored-%d", lost.Name, lost.UpdatedAt)

@@ -134,6 +134,7 @@ func changeApplication(txn *memdb.Txn, c command.ChangeApplication) command.Outc
 		n.Description = c.Description
 		n.Grants = c.Grants
 		n.SetPatternGrants(patterns)
+		n.Editor = cmp.Or(c.Editor, n.Editor)
 	})
 }
 

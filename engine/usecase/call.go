@@ -6,6 +6,7 @@ import (
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 )
 
@@ -82,6 +83,16 @@ func (c *Call) Replacing(stored, result any) error {
 		return nil
 	}
 	return c.CheckReplacement(stored, result)
+}
+
+// CheckBlindUpdate returns an error if an update that does not state its base could undo another subject's edit. The editor
+// is that of the stored record, or "" if it was never updated.
+func (c *Call) CheckBlindUpdate(record, editor string) error {
+	if editor == "" || editor == c.Subject.ID {
+		return nil
+	}
+	return fault.New(fault.Conflict, "engine.update", "another user made the last change to the "+record+", and this request "+
+		"could undo it; read the "+record+" again and send its revision, or upgrade the CLI, which does so")
 }
 
 // Caller returns the parties whose resource quotas are charged for the call.

@@ -19,6 +19,8 @@ type ChangeApplication struct {
 	TeamBefore *string `cbor:"9,keyasint,omitempty" since:"5"`
 	// DescriptionBefore, if not nil, must equal the current description.
 	DescriptionBefore *string `cbor:"20,keyasint,omitempty" since:"9"`
+	// Editor, if not empty, becomes the application's Editor.
+	Editor string `cbor:"21,keyasint,omitempty" since:"9"`
 }
 
 // GuardedApplication wraps a command that an application issued, as Guarded does for a user. The inner command is

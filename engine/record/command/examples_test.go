@@ -597,6 +597,17 @@ var extendedExamples = map[string]Command{
 		c.TeamBefore, c.DescriptionBefore = new("web"), new("a demo")
 		return c
 	}(),
+	"ChangeApplication-editor": func() Command {
+		c := example[ChangeApplication]()
+		c.Patterns, c.PatternsBefore = &fullPatterns, &fullPatterns
+		c.TeamBefore, c.DescriptionBefore, c.Editor = new("web"), new("a demo"), userID
+		return c
+	}(),
+	"PutPolicy-editor": func() Command {
+		c := example[PutPolicy]()
+		c.Policy.Editor = userID
+		return c
+	}(),
 	"SetUserRoles-before": func() Command {
 		c := example[SetUserRoles]()
 		c.Before = []entity.Role{entity.Viewer}

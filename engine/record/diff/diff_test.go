@@ -31,7 +31,7 @@ var fields = []struct {
 	{entity.Application{}, "SealedKey", "ID Tenant Proved ClientKeysAdded TokensIssued RevokedByAdmin.Budget ClientKeys.CreatedAt " +
 		"ClientKeys.CreatedBy ClientKeys.Serial KeyIssuedBy CertificateIssuedBy OnlyRestored " +
 		"Grants.Unreviewed RevokedByAdmin.Unreviewed " +
-		"RevokedByAdmin.NamedKeys Overlap.Since Overlap.PublicKey Overlap.Certificate DisabledByManifest Withdrawn"},
+		"RevokedByAdmin.NamedKeys Overlap.Since Overlap.PublicKey Overlap.Certificate Editor DisabledByManifest Withdrawn"},
 	{entity.RefreshFamily{}, "Hash Previous", "ID Tenant Generation CreatedAt ExpiresAt ClientKey PreviousExpiresAt Unsaved IssuedBy"},
 	{entity.OpaqueToken{}, "", "Hash ID Tenant CreatedBy CreatedAt ExpiresAt RenewedAt IssuerKey Serial Child.Ancestors Child.Meta Child.MaxTTL"},
 	{entity.RevokedToken{}, "Token", "Tenant Application"},
@@ -42,7 +42,7 @@ var fields = []struct {
 	{entity.KMIPObject{}, "ObjectMaterial.Digest Links Attributes", "Revision ObjectMaterial.Format ObjectMaterial.Subtype Fresh " +
 		"AlwaysSensitive NeverExtractable Names.Index Names.Type Names.Shared"},
 	{entity.SecretVersion{}, "Sealed Size", "SecretRef Number CreatedAt CreatedBy KMIP Destruction.Due"},
-	{entity.Policy{}, "", "Tenant Name CreatedAt UpdatedAt"},
+	{entity.Policy{}, "", "Tenant Name CreatedAt UpdatedAt Editor"},
 	{entity.Approval{}, "Command", "ID Tenant Act Revision CreatedAt DecidedAt Decisions.At Decisions.Reason"},
 	{entity.AuditHold{}, "Reason", "ID Tenant Name At"},
 	{entity.Context{}, "", "Transit.CreatedBy Transit.Origin.MinEncryption Tenant Name Versions CreatedAt Revision EarlierKeysExpire " +

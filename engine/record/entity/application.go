@@ -80,6 +80,8 @@ type Application struct {
 	Contained stamp.Stamp `cbor:"41,keyasint,omitzero" since:"5"`
 	// Overlap is set while the credentials from before a hand-over await their revocation.
 	Overlap *Overlap `cbor:"52,keyasint,omitempty" since:"6"`
+	// Editor is the ID of the subject whose update last changed the team, the description or a grant.
+	Editor string `cbor:"57,keyasint,omitempty" since:"9"`
 	// DisabledByManifest means that only 'cryptoserve apply' disabled the application, so it may enable it.
 	DisabledByManifest bool `cbor:"58,keyasint,omitempty" since:"9"`
 	// Withdrawn is maintained by the state machine. Read it with Withdrawals.

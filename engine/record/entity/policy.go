@@ -26,6 +26,8 @@ type Policy struct {
 	Status     Status   `cbor:"9,keyasint"`
 	CreatedAt  int64    `cbor:"10,keyasint"`
 	UpdatedAt  int64    `cbor:"11,keyasint"`
+	// Editor is the ID of the subject whose update last changed the policy.
+	Editor string `cbor:"57,keyasint,omitempty" since:"9"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

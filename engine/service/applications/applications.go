@@ -293,6 +293,30 @@ func (change *ApplicationChange) checkBase(c *usecase.Call, stored, next *entity
 	return err
 }
 
+// isBlind reports whether the change replaces a list of grants without stating what it is based on.
+func (change *ApplicationChange) isBlind() bool {
+	prefixes := change.PrefixGrants != nil && change.PrefixGrantsBefore == nil
+	secrets := change.SecretGrants != nil && change.SecretGrantsBefore == nil
+	signing := change.SigningGrants != nil && change.SigningGrantsBefore == nil
+	return change.IsCurrent == nil && (change.Before == nil || prefixes || secrets || signing)
+}
+
+// nextEditor returns the value of command.ChangeApplication.Editor. It rejects a blind update that could undo another
+// subject's edit.
+func (s *Service) nextEditor(c *usecase.Call, stored, next *entity.Application, blind bool) (string, error) {
+	sameTexts := next.Team == stored.Team && next.Description == stored.Description
+	sameGrants := slices.EqualFunc(next.Grants, stored.Grants, func(a, b entity.Grant) bool { return reflect.DeepEqual(a, b) })
+	unchanged := sameTexts && sameGrants && next.PatternGrants().Equal(stored.PatternGrants())
+	if unchanged || !s.store.View().Cluster().Since9() {
+		return "", nil
+	}
+
+	if blind {
+		return c.Subject.ID, c.CheckBlindUpdate("application", stored.Editor)
+	}
+	return c.Subject.ID, nil
+}
+
 // withLists returns p with each of its lists replaced by the corresponding argument, unless that argument is nil.
 func withLists(
 	p entity.PatternGrants, prefixes *[]entity.PrefixGrant, secrets *[]entity.SecretGrant, signing *[]entity.SigningGrant,
@@ -321,6 +345,7 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 		if err := s.prepareGrants(ctx, c, user, change.Grants, app.Grants); err != nil {
 			return nil, err
 		}
+		blind := change.isBlind()
 		if change.Before == nil {
 			change.Before = app.Grants
 		}
@@ -352,6 +377,9 @@ func (s *Service) ChangeApplication(ctx context.Context, c *usecase.Call, id str
 			next.SetPatternGrants(patterns)
 		}
 		if err := change.checkBase(c, app, &next); err != nil {
+			return nil, err
+		}
+		if cmd.Editor, err = s.nextEditor(c, app, &next, blind); err != nil {
 			return nil, err
 		}
 

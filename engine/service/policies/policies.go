@@ -31,7 +31,7 @@ type PolicySpec struct {
 	Contexts    []string // empty means all
 	Operations  []string // action names, or "protect" or "process"; empty means all
 	Disabled    bool
-	Revision    uint32 // the revision that an update is based on, or 0 for any
+	Revision    uint32 // the revision that an update is based on, or 0 if the caller did not say
 }
 
 // PolicyInfo is a created or updated policy, with warnings for its author.
@@ -122,9 +122,14 @@ func (s *Service) ChangePolicy(ctx context.Context, c *usecase.Call, spec Policy
 
 		// A repeated request changes nothing, so it needs no current revision.
 		current := before.Revision()
-		outdated := spec.Revision != 0 && spec.Revision != current
-		if outdated && p.Revision() != current {
-			return nil, errPolicyChanged
+		p.Editor = before.Editor
+		if p.Revision() != current {
+			if err := checkRevision(c, before, spec.Revision); err != nil {
+				return nil, err
+			}
+			if s.store.View().Cluster().Since9() {
+				p.Editor = c.Subject.ID
+			}
 		}
 
 		p.CreatedAt = before.CreatedAt
@@ -141,6 +146,18 @@ func (s *Service) ChangePolicy(ctx context.Context, c *usecase.Call, spec Policy
 		return PolicyInfo{}, err
 	}
 	return info, nil
+}
+
+// checkRevision returns an error if an update that is based on a revision could undo another edit.
+func checkRevision(c *usecase.Call, stored *entity.Policy, revision uint32) error {
+	switch revision {
+	case 0:
+		return c.CheckBlindUpdate("policy", stored.Editor)
+	case stored.Revision():
+		return nil
+	default:
+		return errPolicyChanged
+	}
 }
 
 // relaxationWarnings returns a warning for each way in which an update weakens a policy's enforcement.
