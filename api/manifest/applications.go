@@ -38,6 +38,8 @@ func (p *planner) planApplications() {
 		case len(found) > 1:
 			p.reject(path+".name", "applications %s and %s both have this name and environment; delete one with "+
 				"'cryptoserve app delete ID', or remove this entry", found[0].ID, found[1].ID)
+		case len(found) == 1 && environment == nil && p.mayDescribeDeleted(&found[0]):
+			p.holdBackEntry(path, app, found[0])
 		case len(found) == 1:
 			p.planApplication(path, app, found[0])
 		default:
@@ -73,7 +75,7 @@ func (p *planner) planApplication(path string, declared Application, stored wire
 
 	p.checkGrantOmissions(path, &declared, &current, &want, markOf(&stored))
 
-	withdrawn := p.withdrawalsOf(path, &stored)
+	withdrawn := p.withdrawalsOf(&stored)
 	p.holdBackGrants(withdrawn, &want, &current)
 	want.sortGrants()
 	p.deferGrants(&want, &current)

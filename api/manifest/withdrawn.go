@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -44,16 +43,22 @@ func (p *planner) holdsDeletedApplication(path string, app *Application) bool {
 	return p.holdsDigest(entity.DeletedName(entity.DeletedApplication, app.Name, app.Environment))
 }
 
-// mayDescribeDeleted reports whether an entry may have been written for a deleted application in another environment than
-// the stored one. A successor in the same environment has a mark of its own.
-func (p *planner) mayDescribeDeleted(path string, stored *wire.Application) bool {
-	if stored.ID == "" || p.has(path+".environment") {
-		return false
-	}
-
+// mayDescribeDeleted reports whether an entry without an environment may describe a deleted application instead of the
+// stored one. A successor in the same environment has a mark of its own.
+func (p *planner) mayDescribeDeleted(stored *wire.Application) bool {
 	name := entity.DeletedName(entity.DeletedApplication, stored.Name)
 	own := entity.DeletedName(entity.DeletedApplication, stored.Name, stored.Environment)
 	return slices.ContainsFunc(p.state.deleted, func(digest string) bool { return strings.HasPrefix(digest, name) && digest != own })
+}
+
+// holdBackEntry plans an entry that may describe a deleted application, and holds back all of its changes.
+func (p *planner) holdBackEntry(path string, declared Application, stored wire.Application) {
+	earlier := len(p.changes)
+	p.planApplication(path, declared, stored)
+
+	for _, c := range p.changes[earlier:] {
+		p.holdBack(c, "add the environment field, because another application of this name was deleted")
+	}
 }
 
 // holdsIssuer reports whether the plan holds back the creation of a declared issuer.
@@ -67,16 +72,10 @@ func (p *planner) holdsDigest(prefix string) bool {
 	return !p.forced && slices.ContainsFunc(p.state.deleted, matches)
 }
 
-// withdrawalsOf returns what an entry must not give back to an application.
-func (p *planner) withdrawalsOf(path string, a *wire.Application) entity.Withdrawals {
+// withdrawalsOf returns what the plan must not give back to an application.
+func (p *planner) withdrawalsOf(a *wire.Application) entity.Withdrawals {
 	if p.forced {
 		return entity.Withdrawals{}
-	}
-
-	if p.mayDescribeDeleted(path, a) {
-		p.warnings = append(p.warnings, fmt.Sprintf("an application named %q was deleted outside 'apply', so its entry adds no "+
-			"access to the one in environment %q; add the environment field", a.Name, a.Environment))
-		return entity.EverythingWithdrawn()
 	}
 	return markOf(a)
 }

@@ -308,7 +308,7 @@ func TestReplacementInAnotherEnvironmentGetsNoOldAccess(t *testing.T) {
 	n.Check(errorOf(n.owner.CreateApplication(t.Context(), replacement)))
 	n.Check(n.owner.DeleteApplication(t.Context(), compromised))
 
-	n.checkShopGainsNothing()
+	n.checkShopIsLeftAlone()
 }
 
 func TestEarlierDeletionInTheSameEnvironmentHidesNoLaterOne(t *testing.T) {
@@ -321,19 +321,21 @@ func TestEarlierDeletionInTheSameEnvironmentHidesNoLaterOne(t *testing.T) {
 	n.force("applications: [{name: shop, environment: staging, grants: [{context: other, encrypt: true}]}]")
 	n.Check(n.owner.DeleteApplication(ctx, compromised))
 
-	n.checkShopGainsNothing()
+	n.checkShopIsLeftAlone()
 }
 
-// checkShopGainsNothing applies an entry without an environment, which was written for a deleted application.
-func (n *tenant) checkShopGainsNothing() {
+// checkShopIsLeftAlone applies an entry without an environment, which was written for a deleted application.
+func (n *tenant) checkShopIsLeftAlone() {
 	n.t.Helper()
+	before := encode(n.export().Applications)
+
 	plan := n.apply(shopManifest)
-	if plan.Count(Held) == 0 || !strings.Contains(encode(plan.Warnings), "add the environment field") {
+	if plan.Count(Held) == 0 || !strings.Contains(encode(plan), "add the environment field") {
 		n.t.Errorf("got %s, want changes held back and a request for the environment", encode(plan))
 	}
 
-	if shop := n.export().Applications[0]; len(shop.ClientKeys)+len(shop.Bindings) > 0 {
-		n.t.Errorf("got %s, want no credentials", encode(shop))
+	if after := encode(n.export().Applications); after != before {
+		n.t.Errorf("got %s, want %s", after, before)
 	}
 }
 
