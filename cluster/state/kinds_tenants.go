@@ -264,13 +264,26 @@ func afterUserReplaced(txn *memdb.Txn, old, next *entity.User) {
 	credentialsChanged := next.Password != old.Password || next.Contained != old.Contained
 	// A disabled user's sessions do not work. They are kept only if an undo may enable the user again.
 	disabledWithoutUndo := next.Status != entity.Enabled && !next.Stamps.RolledBack
-	// This also reaches the sessions that were used or created after planner.logOut had listed them. Its write keeps the
-	// rollback flag, which a rollback and its undo both change.
-	sameRollback := next.Stamps.RolledBack == old.Stamps.RolledBack
-	mustLogInAgain := since9(txn) && next.Issuer != "" && next.Revision != old.Revision && sameRollback
+	// This also reaches the sessions that were used or created after planner.logOut had listed them.
+	mustLogInAgain := since9(txn) && next.Issuer != "" && next.Revision != old.Revision && !isRollbackOrUndo(old, next)
 	if credentialsChanged || disabledWithoutUndo || mustLogInAgain {
 		revokeSessions(txn, old.ID, [32]byte{})
 	}
+}
+
+// isRollbackOrUndo reports whether a restore's write rolls a user back, or gives back the access that a rollback took. The
+// rollback flag alone does not tell: planner.logOut keeps it, and any lost change clears it.
+func isRollbackOrUndo(old, next *entity.User) bool {
+	if next.Stamps.RolledBack {
+		sameAccess := next.Status == old.Status && slices.Equal(next.Roles, old.Roles)
+		return !old.Stamps.RolledBack || !sameAccess
+	}
+
+	isNew := func(r entity.Role) bool { return !slices.Contains(old.Roles, r) }
+	isLost := func(r entity.Role) bool { return !slices.Contains(next.Roles, r) }
+	gains := old.Status != entity.Enabled || slices.ContainsFunc(next.Roles, isNew)
+	loses := next.Status != entity.Enabled || slices.ContainsFunc(old.Roles, isLost)
+	return old.Stamps.RolledBack && gains && !loses
 }
 
 // signInRecovery is for sessions, invitations and refresh tokens.

@@ -46,11 +46,18 @@ func TestWithdrawnConsentEndsSessions(t *testing.T) {
 }
 
 func TestRestoreLogsOutUnlessItRollsBackOrUndoes(t *testing.T) {
-	for name, c := range map[string]struct{ was, is, keepsSession bool }{
-		"logout":                  {false, false, false},
-		"logout after a rollback": {true, true, false},
-		"rollback":                {false, true, true},
-		"undo":                    {true, false, true},
+	same, fewer, more := []entity.Role{entity.Admin}, []entity.Role{entity.Viewer}, []entity.Role{entity.Admin, entity.Auditor}
+	for name, c := range map[string]struct {
+		was, is      bool // the rollback flag
+		roles        []entity.Role
+		keepsSession bool
+	}{
+		"logout":                         {false, false, same, false},
+		"logout after a rollback":        {true, true, same, false},
+		"lost demotion after a rollback": {true, false, fewer, false},
+		"rollback":                       {false, true, fewer, true},
+		"second rollback":                {true, true, fewer, true},
+		"undo":                           {true, false, more, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := atVersion(stampedWorld(t), 9)
@@ -63,6 +70,7 @@ func TestRestoreLogsOutUnlessItRollsBackOrUndoes(t *testing.T) {
 
 			next := old
 			next.Revision++
+			next.Roles = c.roles
 			old.Stamps.RolledBack, next.Stamps.RolledBack = c.was, c.is
 
 			txn := db.Txn(true)
