@@ -109,7 +109,7 @@ func holdCeremony(needed, shares int, dir string, out io.Writer, complete func(*
 		return err
 	}
 	for i := range list {
-		if err := atomicfile.Replace(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)),
+		if err := atomicfile.Create(filepath.Join(dir, fmt.Sprintf("share-%d.txt", list[i].Number)),
 			[]byte(ceremony.ShareSheet(c, &list[i]))); err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func holdCeremony(needed, shares int, dir string, out io.Writer, complete func(*
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.Replace(filepath.Join(dir, ceremonyFile), text); err != nil {
+	if err := atomicfile.Create(filepath.Join(dir, ceremonyFile), text); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(out, "ceremony %s: wrote %d shares to %s; recovery requires any %d\nprint one share for "+

@@ -137,6 +137,7 @@ func TestTokenGoesToItsServerOnly(t *testing.T) {
 	home := t.TempDir()
 	env := map[string]string{"CRYPTOSERVE_HOME": home}
 	a := &app{getenv: func(name string) string { return env[name] }}
+	a.files.rule = outputRules["login"]
 	if err := a.saveSession(connection{server: "https://node-1:8443", ca: []byte(savedCA())}, wire.SessionResponse{Token: goodToken}); err != nil {
 		t.Fatal(err)
 	}
@@ -168,6 +169,7 @@ func TestUpstreamCredentials(t *testing.T) {
 	home := t.TempDir()
 	name := filepath.Join(home, "credentials.json")
 	a := &app{getenv: func(name string) string { return map[string]string{"CRYPTOSERVE_HOME": home}[name] }}
+	a.files.rule = outputRules["login"]
 	if err := a.saveSession(connection{server: "https://node-1:8443/", ca: []byte(savedCA())}, wire.SessionResponse{Token: goodToken}); err != nil {
 		t.Fatal(err)
 	}

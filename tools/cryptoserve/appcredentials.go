@@ -64,7 +64,7 @@ func (o *credentialsOption) open(a *app, cmd *cobra.Command) (*fileSink, error) 
 	if info, err := os.Stat(dir); err == nil && info.Mode().Perm()&others != 0 && runtime.GOOS != "windows" {
 		a.note("directory %s is accessible to other users; token files are readable only by their owner", dir)
 	}
-	to, err := newFileSink(filepath.Join(dir, "new.json"), true)
+	to, err := a.newCredentialSink(filepath.Join(dir, "new.json"))
 	if err != nil {
 		return nil, fmt.Errorf("write to %s: %w", dir, withoutPath(err))
 	}

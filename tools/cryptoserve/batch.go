@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
@@ -29,6 +30,8 @@ const (
 type batchOptions struct {
 	context, out string
 	quiet        bool
+	// keepsInput means that a result repeats the item's associated data and, after a failure, its ciphertext.
+	keepsInput bool
 }
 
 func (o *batchOptions) register(cmd *cobra.Command) {
@@ -112,6 +115,8 @@ func (t *batchCounts) err() error {
 
 const batchHelp = "Input and output are JSON lines, with one result per item in input order:\n\n"
 
+const inPlaceHelp = "--out replaces the input only if no item fails and none has associated data."
+
 func (a *app) batchCommand() *cobra.Command {
 	return groupCommand("batch", "Encrypt, decrypt and rewrap in batches", []*cobra.Command{
 		a.batchEncryptCommand(), a.batchDecryptCommand(), a.batchRewrapCommand(),
@@ -132,7 +137,9 @@ func (a *app) batchEncryptCommand() *cobra.Command {
 Only plaintext is required, and unknown fields are rejected. The reference can be a string
 or a number and is returned as a string. Any number of items can be given; they are sent
 in batches of up to 1000. If an item fails, the other results are still written and the
-exit code is 1.`,
+exit code is 1.
+
+` + inPlaceHelp,
 		Example: `  cryptoserve batch encrypt --context user-pii rows.jsonl -o rows.enc.jsonl
   jq -c '{reference: .id, plaintext: (.name | @base64)}' people.json | cryptoserve batch encrypt --context user-pii`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -161,7 +168,9 @@ Only ciphertext is required, so the output of 'cryptoserve batch encrypt' is val
 That output has no associated data, so add it to each item that was encrypted with it.
 The ciphertext can also be the value of an encrypted column (ENC:BASE64).
 Any number of items can be given; they are sent in batches of up to 1000. If an item
-fails, the other results are still written and the exit code is 1.`,
+fails, the other results are still written and the exit code is 1.
+
+` + inPlaceHelp,
 		Example: "  cryptoserve batch decrypt --context user-pii rows.enc.jsonl | jq -r '.plaintext | @base64d'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runBatch(cmd, a, &o, args, decryptItem, func(c *client.Client, ctx context.Context, items []ciphertextItem) ([]any, int, error) {
@@ -191,7 +200,7 @@ type batchDecryptResult struct {
 }
 
 func (a *app) batchRewrapCommand() *cobra.Command {
-	var o batchOptions
+	o := batchOptions{keepsInput: true}
 	cmd := &cobra.Command{
 		Use: "rewrap --context NAME [FILE]", Short: "Re-encrypt one item per line under the active key version",
 		Long: `Re-encrypt each item in FILE or standard input under the context's active key version.
@@ -292,6 +301,13 @@ func runBatch[T, R any](
 		if err != nil || len(items) == 0 {
 			return err
 		}
+		if a.files.inPlace && !o.keepsInput && slices.ContainsFunc(items, hasAssociatedData) {
+			return &hintError{
+				err:  errors.New("the input was not replaced, because the results lack its associated data"),
+				hint: otherOutputHint,
+			}
+		}
+
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.timeout)
 		defer cancel()
 		results, failed, err := send(c, ctx, items)
@@ -310,10 +326,29 @@ func runBatch[T, R any](
 	if err != nil {
 		return err
 	}
+
+	if a.files.inPlace && count.failed > 0 && !o.keepsInput {
+		return &hintError{
+			err:  fmt.Errorf("%d of %d items failed, so the input was not replaced", count.failed, count.succeeded+count.failed),
+			hint: otherOutputHint + " to see each item's error",
+		}
+	}
+
 	if err := out.Commit(); err != nil {
 		return err
 	}
 	return count.err()
+}
+
+// hasAssociatedData reports whether an item from encryptItem or decryptItem has associated data.
+func hasAssociatedData[T any](item T) bool {
+	switch item := any(item).(type) {
+	case wire.BatchEncryptItem:
+		return len(item.AssociatedData) > 0
+	case ciphertextItem:
+		return len(item.AssociatedData) > 0
+	}
+	return false
 }
 
 // parseItems parses one item from each non-empty line.

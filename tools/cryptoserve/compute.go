@@ -51,7 +51,8 @@ func (a *app) randomCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "random N", Short: "Get random bytes from the HSM",
 		Long: `Get N random bytes (1 to 65536) from the node's HSM. The output is base64 unless you use
---hex or --raw.`,
+--hex or --raw. The bytes may be a key, so an output file that is not empty is replaced
+only with --force.`,
 		Example: "  cryptoserve random 32 --raw -o key.bin",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := strconv.Atoi(args[0])

@@ -16,6 +16,7 @@ import (
 func TestTokenFileProvidesServersAndCA(t *testing.T) {
 	env := map[string]string{"CRYPTOSERVE_HOME": t.TempDir()}
 	a := &app{getenv: func(name string) string { return env[name] }}
+	a.files.rule = outputRules["login"]
 	if err := a.saveSession(connection{server: "https://other:8443"}, wire.SessionResponse{Token: goodToken}); err != nil {
 		t.Fatal(err)
 	}

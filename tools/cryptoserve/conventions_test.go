@@ -20,7 +20,7 @@ import (
 )
 
 func TestFlagAndArgumentRules(t *testing.T) {
-	root := new(app).root()
+	root := (&app{getenv: func(string) string { return "" }}).root()
 	cmdtest.CheckSurplusArgs(t, root, "cryptoserve cluster approve")
 	cmdtest.CheckFlagRules(t, root)
 }

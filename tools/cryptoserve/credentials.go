@@ -104,7 +104,7 @@ func (a *app) saveSession(to connection, s wire.SessionResponse) error {
 	if err := os.Chmod(dir, 0o700); err != nil { //nolint:gosec // G302: a directory
 		return fmt.Errorf("set permissions of %s: %w", dir, withoutPath(err))
 	}
-	out, err := newFileSink(a.store().SessionPath(), true)
+	out, err := a.newCredentialSink(a.store().SessionPath())
 	if err != nil {
 		return fmt.Errorf("write to %s: %w", dir, withoutPath(err))
 	}
@@ -140,7 +140,7 @@ func (a *app) saveForUpstreamSDK(ctx context.Context, dir string, of credentials
 	if err != nil {
 		return fmt.Errorf("request tokens: %w", err)
 	}
-	file, err := newFileSink(filepath.Join(dir, name), true)
+	file, err := a.newCredentialSink(filepath.Join(dir, name))
 	if err != nil {
 		return err
 	}

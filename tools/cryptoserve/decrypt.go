@@ -49,6 +49,10 @@ end. Data after the range is not verified.`,
 			if err != nil {
 				return commandUsageError(cmd, "%w", err)
 			}
+			if part != nil && *part != (byteRange{0, -1}) {
+				a.files.rule.kind = reproducible // a part cannot replace the whole
+			}
+
 			j, err := a.newCryptoJob(cmd.Context(), &o, args, inputBytes)
 			if err != nil {
 				return err

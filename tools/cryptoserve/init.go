@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -44,7 +43,8 @@ lets it write to the backup directory in FILE.
   prometheus/            scrape job and alert rules, if FILE enables metrics for the cluster
 
 Without --out-dir, everything is written to standard output or --out, so one person sees
-every secret. Secrets are shown only once. If the command is interrupted, run it again.`,
+every secret. An --out file that is not empty is replaced only with --force. Secrets are
+shown only once. If the command is interrupted, run it again.`,
 		Example: `  cryptoserve init --out-dir /root/cryptoserve-setup
   cryptoserve init --file cluster.yaml --out-dir /root/cryptoserve-setup
   cryptoserve init --file cluster.yaml --out-dir setup --setup /srv/node-1/setup.json`,
@@ -54,6 +54,9 @@ every secret. Secrets are shown only once. If the command is interrupted, run it
 			}
 			if out != "" && outDir != "" {
 				return commandUsageError(cmd, "--out and --out-dir cannot be used together")
+			}
+			if a.files.force && outDir != "" {
+				return commandUsageError(cmd, "--force applies only to --out; --out-dir never overwrites a file")
 			}
 			node, err := a.openNewNode(cmd.Context(), setup)
 			if err != nil {
@@ -87,6 +90,10 @@ func (a *app) initNode(ctx context.Context, node *newNode, answers, out, outDir 
 			return err
 		}
 	}
+	if err := a.checkReplaceable(out); err != nil {
+		return err
+	}
+
 	node.showClock(ctx)
 	in, err := a.setupInput(ctx, node, answers)
 	if err != nil {
@@ -168,12 +175,6 @@ func (a *app) openRecordOutput(file, dir string, in *wire.FirstRun) (recordOutpu
 		return a.openRecordDir(dir, in)
 	}
 	out, err := a.openSink(file)
-	if f, ok := out.(*fileSink); ok {
-		if old, statErr := os.Stat(f.Path()); statErr == nil && old.Mode().Perm()&^0o700 != 0 {
-			f.Discard()
-			out, err = newFileSink(f.Path(), true) // never inherit a mode that lets others read the shares
-		}
-	}
 	return recordFile{a, out}, err
 }
 

@@ -19,7 +19,8 @@ func TestRecordFileIsNeverReadableByOthers(t *testing.T) {
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	out, err := (&app{output: outputJSON}).openRecordOutput(path, "", &wire.FirstRun{})
+	a := &app{output: outputJSON, files: outputGuard{rule: outputRules["init"]}}
+	out, err := a.openRecordOutput(path, "", &wire.FirstRun{})
 	if err != nil {
 		t.Fatal(err)
 	}

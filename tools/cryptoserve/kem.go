@@ -29,9 +29,6 @@ func (o *secretOutputOptions) check(a *app, cmd *cobra.Command) error {
 	if a.output == outputJSON && (o.secretOut != "" || o.ciphertextOut != "") {
 		return commandUsageError(cmd, "--output json cannot be used with --secret-out or --ciphertext-out")
 	}
-	if o.secretOut != "" && o.secretOut == o.ciphertextOut {
-		return commandUsageError(cmd, "--secret-out and --ciphertext-out must be different files")
-	}
 	return nil
 }
 
@@ -41,7 +38,7 @@ func writeSecretAndCiphertext[T any](
 	ctx context.Context, a *app, o *secretOutputOptions, request func(*client.Client, context.Context) (T, error),
 	parts func(T) (secret, ciphertext []byte, warnings []string),
 ) error {
-	ciphertextSink, err := a.openSink(o.ciphertextOut)
+	ciphertextSink, err := a.openSinkAs(o.ciphertextOut, false)
 	if err != nil {
 		return err
 	}
@@ -51,6 +48,11 @@ func writeSecretAndCiphertext[T any](
 		return err
 	}
 	defer secretSink.Discard()
+	if displaces(secretSink, ciphertextSink) || displaces(ciphertextSink, secretSink) {
+		return usagef("the secret and the ciphertext would overwrite each other; give --secret-out and " +
+			"--ciphertext-out different files")
+	}
+
 	answer, err := call(ctx, a, request)
 	if err != nil {
 		return err
@@ -59,7 +61,7 @@ func writeSecretAndCiphertext[T any](
 	defer clear(secret)
 	a.warn(warnings)
 	if a.output == outputJSON {
-		return a.show(&streamSink{out: a.stdout}, answer, nil)
+		return a.show(a.newStreamSink(a.stdout, secret != nil), answer, nil)
 	}
 	line := base64.StdEncoding.EncodeToString(ciphertext) + "\n"
 	if o.ciphertextOut == "" {
@@ -90,7 +92,9 @@ func (a *app) encapsulateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "encapsulate KEY", Short: "Generate and encapsulate a shared secret",
 		Long: `Generate a shared secret and a ciphertext that encapsulates it. The holder of the private
-key can recover the secret from the ciphertext. KEY must have the purpose "kem".`,
+key can recover the secret from the ciphertext. KEY must have the purpose "kem".
+
+An output file that is not empty is replaced only with --force.`,
 		Example: "  cryptoserve kem encapsulate session --secret-out secret.bin --ciphertext-out secret.kem",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.check(a, cmd); err != nil {
@@ -193,7 +197,9 @@ func (a *app) datakeyCommand() *cobra.Command {
 		Long: `Generate a random data key and return two copies: one in plaintext and one encrypted with
 the context's key. Encrypt your data with the plaintext key, store the encrypted key with
 the data, and discard the plaintext key. To recover the data key, pass the encrypted key
-to 'cryptoserve decrypt'. With --wrapped, only the encrypted key is returned.`,
+to 'cryptoserve decrypt'. With --wrapped, only the encrypted key is returned.
+
+An output file that is not empty is replaced only with --force.`,
 		Example: "  cryptoserve datakey --context general --secret-out key.bin --ciphertext-out key.enc",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.check(a, cmd); err != nil {

@@ -229,7 +229,7 @@ func (o *kmipCredentialOption) issue(
 	ctx context.Context, a *app, name string, renew bool,
 	send func(*client.Client, context.Context, wire.RenewKMIPClientRequest) (wire.KMIPEnrollment, error),
 ) error {
-	files, err := newKMIPFiles(o.dir, name, o.newKey, o.own.certificate == "", renew)
+	files, err := a.newKMIPFiles(o.dir, name, o.newKey, o.own.certificate == "", renew)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ type kmipFiles struct {
 
 // newKMIPFiles chooses the paths and checks that they can be written, so that no certificate is issued without a place
 // to store it.
-func newKMIPFiles(dir, name string, key, certificate, replace bool) (*kmipFiles, error) {
+func (a *app) newKMIPFiles(dir, name string, key, certificate, replace bool) (*kmipFiles, error) {
 	base := filepath.Join(dir, wire.KMIPFileName(name))
 	f := &kmipFiles{CA: base + "-ca.pem", replace: replace}
 	if certificate {
@@ -43,6 +43,10 @@ func newKMIPFiles(dir, name string, key, certificate, replace bool) (*kmipFiles,
 		if path == "" {
 			continue
 		}
+		if err := a.files.checkOverwrite(statPath(path)); err != nil {
+			return nil, fmt.Errorf("write %s: %w", path, err)
+		}
+
 		switch _, err := os.Lstat(path); {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
@@ -53,7 +57,7 @@ func newKMIPFiles(dir, name string, key, certificate, replace bool) (*kmipFiles,
 			}
 		}
 	}
-	probe, err := newFileSink(f.CA, true)
+	probe, err := a.newCredentialSink(f.CA)
 	if err != nil {
 		return nil, fmt.Errorf("write to %s: %w", dir, withoutPath(err))
 	}

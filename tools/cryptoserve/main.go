@@ -80,6 +80,7 @@ type app struct {
 	addresses                 atomic.Pointer[client.Addresses] // see clusterAddresses
 	credentialFrom            atomic.Pointer[string]           // see credentialSource; nil if no credential was selected
 
+	files     outputGuard
 	setupFile answerFile // --file of init and join
 	retrier   *retrier   // set by a long command whose requests are safe to repeat; see callWithTimeout
 
@@ -128,7 +129,10 @@ func (a *app) root() *cobra.Command {
 			if a.timeout <= 0 {
 				return usagef("--timeout must be positive, such as 30s")
 			}
-			return checkOptions(cmd)
+			if err := checkOptions(cmd); err != nil {
+				return err
+			}
+			return a.guardOutputs(cmd, args)
 		},
 	}
 	root.SetIn(a.stdin)
@@ -184,6 +188,7 @@ func (a *app) root() *cobra.Command {
 	}
 	a.addShowCommands(root)
 	a.addRepeatFlags(root)
+	a.addOutputFlags(root)
 	completeCommand(root)
 	cmdutil.AddVersionFlag(root, a.printVersion)
 	addNodeCommand(root)

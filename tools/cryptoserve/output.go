@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -25,21 +26,32 @@ type sink interface {
 	Discard()
 }
 
-// openSink opens the output before a request is sent, so that an unwritable destination fails early. An empty name
-// means standard output. Symbolic links are followed. Regular files are replaced; other file types are written to
-// directly.
+// openSink opens the output before a request is sent, so that a destination fails early if it is unwritable or the
+// command's entry in outputRules protects it. An empty name means standard output. Symbolic links are followed. Regular
+// files are replaced; other file types are written to directly.
 func (a *app) openSink(name string) (sink, error) {
-	if name == "" {
-		return &streamSink{out: a.stdout}, nil
+	return a.openSinkAs(name, a.files.rule.secret)
+}
+
+var errUndeclaredOutput = errors.New("internal error: the command has no entry in outputRules")
+
+// openSinkAs is like openSink, for a command whose outputs are not all secret.
+func (a *app) openSinkAs(name string, secret bool) (sink, error) {
+	if a.files.rule.kind == undeclared {
+		return nil, errUndeclaredOutput
 	}
-	out, err := a.openOutput(name)
+	if name == "" {
+		return a.newStreamSink(a.stdout, secret), nil
+	}
+
+	out, err := a.openOutput(name, secret)
 	if err != nil {
 		return nil, fmt.Errorf("write %s: %w", name, withoutPath(err))
 	}
 	return out, nil
 }
 
-func (a *app) openOutput(name string) (sink, error) {
+func (a *app) openOutput(name string, secret bool) (sink, error) {
 	info, err := os.Stat(name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -48,23 +60,65 @@ func (a *app) openOutput(name string) (sink, error) {
 	if exists && info.IsDir() {
 		return nil, &hintError{err: errors.New("is a directory"), hint: "specify a file path"}
 	}
+
 	place, linked, err := followLinks(name)
 	if err != nil {
 		return nil, err
 	}
-	if number := descriptor(place); number >= 0 {
-		return a.openDescriptor(number)
+
+	number := descriptor(place)
+	if direct := number >= 0 || exists && !info.Mode().IsRegular(); direct {
+		if err := a.files.checkOverwrite(info); err != nil {
+			return nil, err
+		}
+		if number >= 0 {
+			return a.openDescriptor(number, secret)
+		}
+		return openDevice(place)
 	}
-	switch {
-	case !exists && linked:
+
+	if !exists && linked {
 		return nil, &hintError{
 			err: fmt.Errorf("symbolic link target %s does not exist", place), hint: "specify the target directly, or remove the link",
 		}
-	case !exists || info.Mode().IsRegular():
-		return newFileSink(place, false)
-	default:
-		return openDevice(place)
 	}
+	if err := a.files.checkReplace(statPath(place)); err != nil {
+		return nil, err
+	}
+	return newFileSink(place, fileOptions{
+		secret: secret, keepsGroup: a.files.rule.kind == credential, keepsContent: a.files.keepsContent(),
+	})
+}
+
+// checkReplaceable fails if openSink would refuse to replace a file. It is for a command that prompts before it opens
+// its output.
+func (a *app) checkReplaceable(name string) error {
+	place, _, _ := followLinks(name) // openSink reports an error
+	info := statPath(name)
+	if info == nil || !info.Mode().IsRegular() || descriptor(place) >= 0 {
+		return nil
+	}
+
+	if err := a.files.checkReplace(info); err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	return nil
+}
+
+// displaces reports whether committing s would discard what other writes.
+func displaces(s, other sink) bool {
+	file, ok := s.(*fileSink)
+	if !ok {
+		return false
+	}
+
+	switch other := other.(type) {
+	case *fileSink:
+		return file.Path() == other.Path() || os.SameFile(statPath(file.Path()), statPath(other.Path()))
+	case *streamSink:
+		return os.SameFile(statPath(file.Path()), statStream(other.out))
+	}
+	return false
 }
 
 // followLinks resolves name and reports whether its last element is a symbolic link. File descriptor links in /proc are
@@ -109,18 +163,22 @@ func descriptor(place string) int {
 	return number
 }
 
-func (a *app) openDescriptor(number int) (sink, error) {
+func (a *app) openDescriptor(number int, secret bool) (sink, error) {
 	switch number {
 	case 1:
-		return &streamSink{out: a.stdout}, nil
+		return a.newStreamSink(a.stdout, secret), nil
 	case 2:
-		return &streamSink{out: a.stderr}, nil
+		return a.newStreamSink(a.stderr, secret), nil
 	}
+
 	f := os.NewFile(uintptr(number), "descriptor "+strconv.Itoa(number))
 	if _, err := f.Stat(); err != nil {
 		return nil, err
 	}
-	return &streamSink{out: f, file: f}, nil
+
+	s := a.newStreamSink(f, secret)
+	s.file = f
+	return s, nil
 }
 
 // pipeReaderTimeout is how long to wait for a named pipe to have a reader.
@@ -159,6 +217,35 @@ type streamSink struct {
 	file    *os.File // closed by Commit or Discard; may be nil
 	data    []byte
 	started bool // some output has been written
+
+	beforeWrite func() // runs once; may be nil
+}
+
+// newStreamSink returns a sink for an inherited output.
+func (a *app) newStreamSink(out io.Writer, secret bool) *streamSink {
+	s := &streamSink{out: out}
+	if secret {
+		s.beforeWrite = func() { a.restrictToOwner(out) }
+	}
+	return s
+}
+
+// restrictToOwner makes an inherited output private if it is a regular file, which the shell creates according to the
+// umask. A failure is only a warning, because the secret has been issued and would otherwise be lost.
+func (a *app) restrictToOwner(out io.Writer) {
+	info := statStream(out)
+	if info == nil || !info.Mode().IsRegular() || runtime.GOOS == "windows" { // Windows has ACLs instead
+		return
+	}
+
+	mode := info.Mode().Perm()
+	if mode&^ownerPermissions == 0 {
+		return
+	}
+	if err := out.(*os.File).Chmod(mode & ownerPermissions); err != nil {
+		a.note("WARNING: the output file holds a secret that other users can read, and its mode cannot be changed: %v",
+			withoutPath(err))
+	}
 }
 
 // errBrokenPipe means that the reader of the output, such as head, has exited. It is not printed.
@@ -187,7 +274,12 @@ func (s *streamSink) flush() error {
 	if len(s.data) == 0 && s.started {
 		return nil
 	}
+
+	if !s.started && s.beforeWrite != nil {
+		s.beforeWrite()
+	}
 	s.started = true
+
 	_, err := s.write(s.data)
 	clear(s.data)
 	s.data = nil

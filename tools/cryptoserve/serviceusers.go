@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,6 +65,9 @@ user's requests.`,
 			}
 			req.LifetimeSeconds = int(lifetime / time.Second)
 			issue := func(c *client.Client, ctx context.Context, id string) (wire.IssuedCredential, error) {
+				if err := a.checkTokenRenewal(ctx, c, id); err != nil {
+					return wire.IssuedCredential{}, err
+				}
 				return c.IssueCredential(ctx, id, req)
 			}
 			return callAndWrite(cmd.Context(), a, &o, withArg(byID(userID, issue), args[0]),
@@ -79,4 +83,19 @@ user's requests.`,
 	o.registerOut(cmd)
 	cmd.RunE = a.notingRestriction(cmd.RunE)
 	return cmd
+}
+
+// checkTokenRenewal fails if the credential of a user would replace the token file of a different caller.
+func (a *app) checkTokenRenewal(ctx context.Context, c *client.Client, user string) error {
+	if !a.files.replacesToken {
+		return nil
+	}
+
+	self, err := c.WhoAmI(ctx)
+	if err != nil || self.User.ID == user {
+		return err
+	}
+	return &hintError{
+		err: errors.New("--out is your own token file, which would be lost for another user's credential"), hint: otherOutputHint,
+	}
 }

@@ -71,7 +71,7 @@ func stripControlChars(s string) string {
 
 // print writes a response to standard output, as JSON or as a table.
 func (a *app) print(answer any, people table) error {
-	return a.show(&streamSink{out: a.stdout}, answer, people.write)
+	return a.show(a.newStreamSink(a.stdout, a.files.printsSecret()), answer, people.write)
 }
 
 // show writes a result to the sink and commits it. With --output json, it encodes the result as JSON. Otherwise it

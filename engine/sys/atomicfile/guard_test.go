@@ -65,6 +65,7 @@ var directChanges = map[string]struct {
 	"softhsm/store.go":                        {3, selfSynced},
 	"tools/cryptoserve-kms/socket.go":         {1, scratch},
 	"tools/cryptoserve/auditwatch.go":         {1, selfSynced},
+	"tools/cryptoserve/filesink.go":           {2, selfSynced},
 	"tools/cryptoserve/output.go":             {1, selfSynced},
 	"tools/cryptoserve/setupdir.go":           {2, selfSynced},
 }
