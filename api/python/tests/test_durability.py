@@ -39,4 +39,4 @@ def test_only_one_module_writes_files() -> None:
     writes = re.compile(r'mkdir|makedirs|mkstemp|write_(text|bytes)|os\.(replace|rename)|open\(.*"[wax]b?\+?"')
     modules = Path(files.__file__).parent.rglob("*.py")
 
-    assert [module.name for module in modules if writes.search(module.read_text("utf-8"))] == ["streams.py"]
+    assert [module.name for module in modules if writes.search(module.read_text("utf-8"))] == ["staging.py"]

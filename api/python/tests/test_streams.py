@@ -135,3 +135,16 @@ def test_file_changes_size(tmp_path: Path) -> None:
         file.truncate(5)
         with pytest.raises(OSError, match="truncated"):
             list(source)
+
+
+def test_in_place(crypto: CryptoServe, tmp_path: Path) -> None:
+    """A file can replace itself, and keeps its mode."""
+    file = tmp_path / "file"
+    file.write_bytes(DATA)
+    file.chmod(0o640)
+
+    crypto.encrypt_file(file, file, "user-pii")
+    assert is_stream(file.read_bytes())
+
+    crypto.decrypt_file(file, file, "user-pii")
+    assert file.read_bytes() == DATA and file.stat().st_mode & 0o777 == 0o640

@@ -6,7 +6,6 @@ import json
 import logging
 import os
 import re
-import stat
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,8 +15,10 @@ from urllib.parse import urlsplit
 from .authority import certificates, disclosure
 from .clientkey import ClientKey
 from .errors import CredentialFileError, CryptoServeError
+from .output import save
 from .protocol import Pause, Steps
-from .streams import make_directory, replacing
+from .request import reject_empty
+from .staging import make_directory
 
 try:
     import fcntl
@@ -89,13 +90,9 @@ def _scrub(path: Path) -> bool:
         except StopIteration as locked:
             unlock = locked.value
     try:
-        members, before = _parse(path), path.stat()
+        members = _parse(path)
         if _reduce_ca(members):
-            with replacing(path) as file:
-                if os.name == "posix":
-                    os.fchown(file.fileno(), before.st_uid, before.st_gid)
-                    os.fchmod(file.fileno(), stat.S_IMODE(before.st_mode))
-                file.write(_encode(members))
+            save(path, [_encode(members)])
     except (OSError, CredentialFileError):
         return False
     finally:
@@ -170,8 +167,7 @@ def _members(text: str) -> Dict[str, Any]:
 def write(path: Path, members: Mapping[str, Any]) -> None:
     """Atomically replaces a file, with mode 0600."""
     make_directory(path.parent)
-    with replacing(path) as file:
-        file.write(_encode(members))
+    save(path, [_encode(members)], private=True)
 
 
 def lock_of(path: Path) -> Path:
@@ -267,11 +263,18 @@ def session() -> Optional[Session]:
 
 def named(server_url: Union[str, List[str], None]) -> List[str]:
     """Returns the nodes in server_url, or else in CRYPTOSERVE_SERVER."""
-    return servers(server_url) or servers(variable("CRYPTOSERVE_SERVER"))
+    if server_url is None:
+        return servers(variable("CRYPTOSERVE_SERVER"))
+
+    nodes = servers(server_url)
+    reject_empty("server_url", nodes, "use CRYPTOSERVE_SERVER or the saved server")
+    return nodes
 
 
 def place(server_url: Union[str, List[str], None], ca: Optional[str], known: List[Place]) -> Place:
     """Resolves the nodes and CA from the arguments, then the environment, then the saved credentials."""
+    reject_empty("ca", ca, "use CRYPTOSERVE_CA, the saved CA or the system CAs")
+
     explicit = named(server_url)
     source = next((other for other in known if other.nodes and not explicit), Place(explicit))
     if not source.nodes:

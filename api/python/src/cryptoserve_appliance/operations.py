@@ -29,7 +29,7 @@ from .errors import (
 )
 from .forms import Ciphertext
 from .protocol import Answer, Delegate, Protocol, Steps
-from .request import Request
+from .request import Request, reject_empty
 from .sealing import Keys
 from .streams import AsyncSource, Source, octets
 
@@ -286,6 +286,8 @@ class Operations:
                 f"verify_signature requires key_id{', even with public_key' if public_key else ''}",
                 hint="use the cryptography package for keys outside the appliance",
             )
+        reject_empty("public_key", public_key, "accept every version of the key")
+
         body = _signing_body(data, key_id, padding, version)
         body["signature"] = text_of(octets(signature, "signature"))
         if public_key:
@@ -446,5 +448,7 @@ def _named(algorithm: str, functions: Dict[str, Callable[..., Any]], common: str
 
 def _signing_body(data: bytes, key: str, padding: Optional[str], version: Optional[int]) -> Dict[str, Any]:
     """Omits the options that are not set."""
+    reject_empty("padding", padding, "use the default")
+
     body = {"key": key, "message": text_of(octets(data, "data")), "padding": padding, "version": version}
     return {name: value for name, value in body.items() if value is not None}

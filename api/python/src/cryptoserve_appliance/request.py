@@ -26,7 +26,15 @@ class Request(Generic[A]):
 
     def planned(self, digest: str) -> Request[A]:
         """Returns a copy that runs only if its effects still match the ``calls.plan_act`` preview with ``digest``."""
+        if not digest:
+            raise ValueError("digest is empty; pass the digest from calls.plan_act, or send the request without a plan")
         return replace(self, plan=digest)
+
+
+def reject_empty(name: str, value: object, default: str) -> None:
+    """Rejects an optional argument that is empty, as when it comes from an unset variable. Only None means absent."""
+    if value is not None and not value:
+        raise ValueError(f"{name} is empty; pass a value, or omit it to {default}")
 
 
 def one(name: str) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import weakref
 from typing import (
     TYPE_CHECKING,
     Any,
@@ -14,6 +15,7 @@ from typing import (
     Iterator,
     List,
     Optional,
+    Set,
     TypeVar,
     Union,
 )
@@ -24,11 +26,12 @@ from .errors import CryptoServeError
 from .files import Name
 from .forms import AsyncCiphertextSource, CiphertextSource
 from .operations import Operations
+from .output import save, save_async
 from .protocol import Protocol, Steps, Tokens
-from .request import Request
+from .request import Request, reject_empty
 from .run import CONCURRENCY, Awaiting, Blocking, Certificate, DefaultTimeout
 from .sealing import Keys
-from .streams import AsyncSource, Pieces, Source, replacing
+from .streams import AsyncSource, Pieces, Source
 from .tokens import ApplicationTokens, FixedToken
 
 if TYPE_CHECKING:
@@ -39,6 +42,14 @@ if TYPE_CHECKING:
 A = TypeVar("A")
 Servers = Union[str, List[str], None]  # a URL, a list of URLs, or a comma-separated string
 TIMEOUT: float = DefaultTimeout(30.0)
+
+_clients: weakref.WeakValueDictionary[int, _Connected] = weakref.WeakValueDictionary()  # by id()
+
+
+def servers_in_use() -> Set[str]:
+    """Returns the configured node URLs of every client in this process. A closed client can be used again."""
+    clients = (reference() for reference in _clients.valuerefs())
+    return {server for client in clients if client is not None for server in client._servers}
 
 
 def _blocking(steps: Callable[Concatenate[Operations, P], Steps[A]]) -> Callable[Concatenate[CryptoServe, P], A]:
@@ -101,6 +112,8 @@ class _Connected:
         if max_concurrency < 1:
             raise ValueError("max_concurrency must be at least 1")
         self._runner = self._kind(place, timeout, cert, max_concurrency)
+        self._servers = tuple(place.nodes)
+        _clients[id(self)] = self
         self._protocol = Protocol(self._runner.nodes, tokens)
 
 
@@ -192,6 +205,9 @@ class _Application(_Connected):
         max_concurrency: int = CONCURRENCY,
         coalesce: bool = False,
     ) -> None:
+        reject_empty("token_file", token_file, "use CRYPTOSERVE_TOKEN_FILE or a saved credential")
+        reject_empty("environment", environment, "use 'development'")
+
         wanted: wire.RegisterRequest = {"app_name": app_name, "team": team, "environment": environment}
         if contexts:
             wanted["contexts"] = contexts
@@ -292,16 +308,18 @@ class CryptoServe(_Application, Client):
         return self._runner.pieces(steps)
 
     def encrypt_file(self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None) -> None:
-        """Encrypts a file of any size. The target is replaced atomically on success."""
-        with open(source, "rb") as data, replacing(target) as file:
-            for piece in self.encrypt_stream(data, context, associated_data):
-                file.write(piece)
+        """Encrypts a file of any size.
+
+        A regular file is replaced atomically on success, and keeps its owner and mode. A new one has mode 0600. Pipes,
+        devices and /dev/stdout are written directly.
+        """
+        with open(source, "rb") as data:
+            save(target, self.encrypt_stream(data, context, associated_data), source=data)
 
     def decrypt_file(self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None) -> None:
-        """Decrypts a file in any form that decrypt accepts. The target is replaced atomically on success."""
-        with open(source, "rb") as data, replacing(target) as file:
-            for piece in self.decrypt_stream(data, context, associated_data):
-                file.write(piece)
+        """Decrypts a file in any form that decrypt accepts. See encrypt_file for how the target is written."""
+        with open(source, "rb") as data:
+            save(target, self.decrypt_stream(data, context, associated_data), source=data)
 
 
 class AsyncCryptoServe(_Application, AsyncClient):
@@ -358,15 +376,13 @@ class AsyncCryptoServe(_Application, AsyncClient):
     ) -> None:
         """See CryptoServe.encrypt_file."""
         async with self._runner.limit("files"):
-            with open(source, "rb") as data, replacing(target) as file:
-                async for piece in self.encrypt_stream(data, context, associated_data):
-                    file.write(piece)
+            with open(source, "rb") as data:
+                await save_async(target, self.encrypt_stream(data, context, associated_data), source=data)
 
     async def decrypt_file(
         self, source: Name, target: Name, context: str, associated_data: Optional[bytes] = None
     ) -> None:
         """See CryptoServe.decrypt_file."""
         async with self._runner.limit("files"):
-            with open(source, "rb") as data, replacing(target) as file:
-                async for piece in self.decrypt_stream(data, context, associated_data):
-                    file.write(piece)
+            with open(source, "rb") as data:
+                await save_async(target, self.decrypt_stream(data, context, associated_data), source=data)

@@ -1,15 +1,12 @@
-"""Stream inputs and atomic file output."""
+"""Stream inputs."""
 
 from __future__ import annotations
 
-import errno
 import io
 import mmap
 import os
 import sys
-import tempfile
-from contextlib import contextmanager, suppress
-from pathlib import Path
+from contextlib import suppress
 from typing import IO, Any, AsyncIterable, AsyncIterator, Iterable, Iterator, Optional, Union
 
 PIECE = 256 << 10
@@ -115,47 +112,3 @@ class AsyncSource:
     def rewind(self) -> bool:
         """Rewinds to the initial position and returns whether that succeeded."""
         return self._source.rewind() if self._awaited is None else not self._began
-
-
-@contextmanager
-def replacing(target: Union[str, os.PathLike[str]]) -> Iterator[IO[bytes]]:
-    """Yields a temporary file with mode 0600 that atomically and durably replaces the target on success."""
-    path = Path(os.path.realpath(target))
-    handle, name = tempfile.mkstemp(prefix=f".{path.name}-", dir=path.parent)
-    try:
-        with os.fdopen(handle, "wb") as file:
-            yield file
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(name, path)
-    except BaseException:
-        with suppress(OSError):
-            os.unlink(name)
-        raise
-
-    _sync_directory(path.parent)
-
-
-def make_directory(path: Path) -> None:
-    """Durably creates a directory with mode 0700, and its parents."""
-    missing = [directory for directory in (path, *path.parents) if not directory.exists()]
-    path.mkdir(mode=0o700, parents=True, exist_ok=True)
-
-    for directory in missing:
-        _sync_directory(directory.parent)
-
-
-def _sync_directory(path: Path) -> None:
-    """Makes the entries of a directory durable, where the platform and the file system can."""
-    try:
-        handle = os.open(path, os.O_RDONLY)
-    except PermissionError:  # Windows, or a directory that is not readable
-        return
-
-    try:
-        os.fsync(handle)
-    except OSError as error:
-        if error.errno not in (errno.EINVAL, errno.ENOTSUP, errno.ENOSYS, errno.EBADF):
-            raise
-    finally:
-        os.close(handle)

@@ -6,16 +6,20 @@ import shutil
 import subprocess
 import tempfile
 from pathlib import Path
-from typing import Dict, Optional, Sequence
+from typing import Dict, Optional, Sequence, Set
 
 from .errors import CryptoServeError
 from .files import Name
+from .output import save
+from .request import reject_empty
 from .service import Client, CryptoServe
-from .streams import replacing
 
 # A shell script that becomes the node, and stops it when standard input closes. That also happens if the test process
 # is killed.
 _SUPERVISE = 'exec 3<&0; { read -r _ <&3; kill $$; } >/dev/null 2>&1 & exec "$@" </dev/null 3<&-'
+_HOST = "127.0.0.1"
+
+started_urls: Set[str] = set()  # of every Node that this process has started
 
 
 class Node:
@@ -37,14 +41,17 @@ class Node:
     def __init__(
         self, manifest: Optional[Name] = None, *, args: Sequence[str] = (), binary: Name = "cryptoserved"
     ) -> None:
+        reject_empty("manifest", manifest, "start without a manifest")
+
         program = shutil.which(binary)
         if program is None:
             raise CryptoServeError(f"{os.fspath(binary)} was not found; install the package cryptoserve")
 
-        command = ["/bin/sh", "-c", _SUPERVISE, "sh", program, "dev", "--listen", "127.0.0.1:0", *args]
+        command = ["/bin/sh", "-c", _SUPERVISE, "sh", program, "dev", "--listen", f"{_HOST}:0", *args]
         if manifest:
             command += ["--manifest", os.fspath(manifest)]
 
+        self._serves_vault = "--vault" in args
         self.token = "cs_token_" + secrets.token_urlsafe(32)
         self._log = tempfile.TemporaryFile("w+", errors="replace")
         self._process = subprocess.Popen(
@@ -76,17 +83,27 @@ class Node:
 
         self.ca = (self.dir / "ca.pem").read_text()
         self._token_file = self.dir / "test.token"
-        with replacing(self._token_file) as file:
-            file.write(self.token.encode())
+        save(self._token_file, [self.token.encode()], private=True)
+        started_urls.add(self.url)
 
     @property
     def environ(self) -> Dict[str, str]:
-        """The environment variables that point the SDKs and the CLI to this node."""
-        return {
+        """The environment variables that point the SDKs and the CLI to this node.
+
+        They hide the saved login and credentials, and exempt the node from a proxy. With --vault, they include the
+        variables of Vault clients.
+        """
+        variables = {
             "CRYPTOSERVE_SERVER": self.url,
             "CRYPTOSERVE_CA": str(self.dir / "ca.pem"),
             "CRYPTOSERVE_TOKEN_FILE": str(self._token_file),
+            "CRYPTOSERVE_TOKEN": "",  # the CLI would prefer it to the file
+            "CRYPTOSERVE_HOME": str(self.dir / "home"),
+            **_proxy_exemption(),
         }
+        if self._serves_vault:
+            variables.update(VAULT_ADDR=self.url, VAULT_CACERT=variables["CRYPTOSERVE_CA"], VAULT_TOKEN=self.token)
+        return variables
 
     @property
     def session(self) -> str:
@@ -112,3 +129,17 @@ class Node:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+def _proxy_exemption() -> Dict[str, str]:
+    """Adds the node's address to NO_PROXY, for programs such as curl that would send loopback requests to a proxy."""
+    has_proxy = any(value for name, value in os.environ.items() if name.lower() in ("https_proxy", "all_proxy"))
+    if not has_proxy:
+        return {}
+
+    variables = {}
+    for name in ("NO_PROXY", "no_proxy"):
+        hosts = os.environ.get(name) or os.environ.get(name.swapcase()) or ""
+        is_exempt = hosts == "*" or _HOST in hosts.split(",")
+        variables[name] = hosts if is_exempt else f"{hosts},{_HOST}".lstrip(",")
+    return variables
