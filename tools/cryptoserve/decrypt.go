@@ -30,7 +30,7 @@ optional line breaks), the value of an encrypted column (ENC:BASE64) or the JSON
 'encrypt --output json'. --raw treats the input as binary. The output is the exact
 plaintext. With --output json, it is the key ID and the base64-encoded plaintext.
 
-Binary input can be any size and uses little memory. With --out, the file is created only
+Binary and base64 input can be any size and use little memory. An --out file is created only
 after all data is authenticated, so a truncated stream leaves no file. On standard output,
 plaintext over 8 MiB is written incrementally: every byte is authenticated, but only exit
 code 0 guarantees that the output is complete. In a shell, use 'set -o pipefail'.
@@ -101,14 +101,14 @@ func isTranscodedStream(head []byte) bool {
 }
 
 func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part *byteRange) error {
-	if o.raw || cipherform.IsBinary(j.input.head) {
-		if part != nil && j.input.size < 0 {
-			return &hintError{
-				err: errors.New("--range cannot be used with a large ciphertext from a pipe, because its size is " +
-					"unknown"),
-				hint: "pass the ciphertext as a FILE argument",
-			}
+	if part != nil && j.input.size < 0 {
+		return &hintError{
+			err:  errors.New("--range cannot be used with a large ciphertext from a pipe, because its size is unknown"),
+			hint: "pass the ciphertext as a FILE argument",
 		}
+	}
+
+	if o.raw || cipherform.IsBinary(j.input.head) {
 		src, err := j.input.reader()
 		if err != nil {
 			return fmt.Errorf("failed to read the input: %w", err)
@@ -123,20 +123,7 @@ func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part 
 		}
 	}
 	if !j.input.whole {
-		if stream, err := j.input.textStream(); err != nil || stream != nil {
-			if err == nil && part != nil {
-				err = &hintError{err: errors.New("--range cannot be used with a base64-encoded stream"), hint: "decode it with 'base64 -d' first"}
-			}
-			if err != nil {
-				return err
-			}
-			return a.decryptStream(ctx, j, o, stream, nil)
-		}
-		return &hintError{
-			err: fmt.Errorf("the input is not a binary ciphertext and exceeds the base64 limit of %d bytes", inputBytes),
-			hint: "check that the input is the output of 'cryptoserve encrypt'; large data is encrypted as a " +
-				"binary stream",
-		}
+		return a.decryptLargeText(ctx, j, o, part)
 	}
 	parsed, err := parseCiphertext(j.input.head)
 	if err != nil {
@@ -155,6 +142,25 @@ func (a *app) decrypt(ctx context.Context, j *cryptoJob, o *cryptoOptions, part 
 	return a.showPlaintext(j, answer)
 }
 
+// decryptLargeText decrypts a text ciphertext that does not fit in memory.
+func (a *app) decryptLargeText(ctx context.Context, j *cryptoJob, o *cryptoOptions, part *byteRange) error {
+	src, err := j.input.textStream()
+	if err != nil {
+		return err
+	}
+	if src == nil {
+		return &hintError{
+			err:  errors.New("the input is not a binary ciphertext, and not one in base64"),
+			hint: "check that the input is the output of 'cryptoserve encrypt'",
+		}
+	}
+
+	if part != nil {
+		src = &decodedFile{ctx: ctx, input: j.input, r: src}
+	}
+	return a.decryptStream(ctx, j, o, src, part)
+}
+
 func (a *app) decryptStream(ctx context.Context, j *cryptoJob, o *cryptoOptions, src io.Reader, part *byteRange) error {
 	var s *client.Stream
 	var err error
@@ -170,7 +176,7 @@ func (a *app) decryptStream(ctx context.Context, j *cryptoJob, o *cryptoOptions,
 	if a.output != outputJSON {
 		a.warn(s.Warnings)
 		a.noteRewrap(s.Rewrap)
-		return a.copyStream(j, s, "decrypting", o.quiet)
+		return a.copyStream(j, j.out, s, "decrypting", o.quiet)
 	}
 	plaintext, err := userfile.ReadAll(ctx, s, inputBytes)
 	if err != nil {

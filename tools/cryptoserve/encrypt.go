@@ -81,17 +81,17 @@ func (j *cryptoJob) close() {
 	j.input.close()
 }
 
-// copyStream copies s to the output with a progress bar and commits the output once it is complete.
-func (a *app) copyStream(j *cryptoJob, s *client.Stream, what string, quiet bool) error {
+// copyStream copies s to out with a progress bar and commits out once it is complete. out is j.out or wraps it.
+func (a *app) copyStream(j *cryptoJob, out sink, s *client.Stream, what string, quiet bool) error {
 	size := s.Length
 	if size < 0 {
 		size = j.input.size
 	}
 	bar := a.newProgressBar(quiet, what, size)
-	_, err := io.Copy(io.MultiWriter(j.out, bar), s)
+	_, err := io.Copy(io.MultiWriter(out, bar), s)
 	bar.finish()
 	if err == nil {
-		return j.out.Commit()
+		return out.Commit()
 	}
 	return incompleteOutput(j.out, err)
 }
@@ -115,10 +115,12 @@ Input of up to 8 MiB (11 MiB in a context with a hybrid algorithm) produces a si
 ciphertext (a frame). It is written as one line of base64, or as binary with --raw.
 --output json prints the full response, including the algorithm and key ID.
 
-Larger input, or any input with --stream, produces a binary stream, which can be any size
-and uses little memory. With --out, the file is created only when the stream is complete.
-On standard output, only exit code 0 guarantees completeness. For streams, --timeout is an
-idle timeout. 'cryptoserve decrypt' detects both formats.`,
+Larger input produces a stream, which can be any size and uses little memory. On standard
+output, it is also one line of base64, or binary with --raw. In an --out file it is binary.
+--stream produces a binary stream for any input. 'cryptoserve decrypt' detects all forms.
+
+With --out, the file is created only when the stream is complete. On standard output, only
+exit code 0 guarantees completeness. For streams, --timeout is an idle timeout.`,
 		Example: `  cryptoserve encrypt --context user-pii letter.txt -o letter.enc
   tar c photos | cryptoserve encrypt --context general --stream > photos.tar.enc
   cryptoserve encrypt --context payment-data --aad order-17 < card.txt > card.enc`,
@@ -145,7 +147,7 @@ idle timeout. 'cryptoserve decrypt' detects both formats.`,
 		},
 	}
 	o.register(cmd, "write the ciphertext as binary instead of base64")
-	cmd.Flags().BoolVar(&stream, "stream", false, "produce a stream regardless of the input size")
+	cmd.Flags().BoolVar(&stream, "stream", false, "produce a binary stream regardless of the input size")
 	cmd.Flags().StringVar(&o.algorithm, "algorithm", "", "`name` of an algorithm to use instead of the context's "+
 		"default; the context's policy must allow it")
 	cmd.Flags().StringVar(&o.usage, "usage", "", "intended `use` of the data: at_rest, in_transit, in_use or streaming")
@@ -172,7 +174,10 @@ func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, 
 		return commandUsageError(cmd, "input over 8 MiB is encrypted as a stream, whose algorithm is fixed; "+
 			"omit --algorithm and --usage")
 	}
-	if o.out == "" && isTerminal(a.stdout) {
+
+	toStdout := a.isStdout(j.out)
+	asText := toStdout && !asked && !o.raw
+	if toStdout && !asText && isTerminal(a.stdout) {
 		return commandUsageError(cmd, "cannot write a binary stream to a terminal; add --out FILE")
 	}
 	src, err := j.input.reader()
@@ -205,10 +210,20 @@ func (a *app) encryptStream(cmd *cobra.Command, j *cryptoJob, o *cryptoOptions, 
 	}
 	defer func() { _ = s.Close() }() // copyStream reports any error
 	a.warn(s.Warnings)
-	if !asked {
-		a.note("the input is over 8 MiB, so the output is a binary stream instead of a single message")
+	if asText {
+		return a.copyStream(j, newBase64Sink(j.out), s, "encrypting", o.quiet)
 	}
-	return a.copyStream(j, s, "encrypting", o.quiet)
+
+	if !asked && !o.raw {
+		a.note("the input is over 8 MiB, so the file holds a binary stream instead of base64")
+	}
+	return a.copyStream(j, j.out, s, "encrypting", o.quiet)
+}
+
+// isStdout reports whether out is standard output, by default or under a name such as /dev/stdout.
+func (a *app) isStdout(out sink) bool {
+	stream, ok := out.(*streamSink)
+	return ok && stream.out == a.stdout
 }
 
 // problemCode returns the API error code of err, or "" if err is not an API error.

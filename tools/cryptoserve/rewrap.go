@@ -1,16 +1,19 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/cipherform"
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/userfile"
 )
 
 func (a *app) rewrapCommand() *cobra.Command {
@@ -96,6 +99,12 @@ func (r *rewrapJob) run(ctx context.Context, o *batchOptions, args []string) err
 		src, r.keep = bytes.NewReader(one.text()), false // a failure must not replace the original lines
 		r.reformatted = true
 	}
+	if !input.whole && !r.keep { // a line that is streamed cannot be copied after a failure
+		if src, err = r.longLine(ctx, src); err != nil {
+			return incompleteOutput(r.out, err)
+		}
+	}
+
 	err = scanBatches(ctx, src, inputName(argument(args, 0)), a.newProgressBar(o.quiet, "rewrapping", -1),
 		func(first int, group [][]byte) error { return r.group(ctx, first, group) })
 	if err != nil {
@@ -141,6 +150,43 @@ func (r *rewrapJob) binary(ctx context.Context, input *inputSource, src io.Reade
 	}
 	r.app.warn(answer.Warnings)
 	return r.app.show(r.out, answer, bytesWriter(answer.Ciphertext))
+}
+
+// longLine rewraps the first line of src in bounded memory if it is a large ciphertext, as 'encrypt' prints it. It
+// returns the remaining input, in which such a line is empty.
+func (r *rewrapJob) longLine(ctx context.Context, src io.Reader) (io.Reader, error) {
+	decoded, err := userfile.Reader(&contextReader{ctx: ctx, r: src})
+	if err != nil {
+		return nil, err
+	}
+
+	text := bufio.NewReaderSize(decoded, inputBytes)
+	if long, err := startsWithLongCiphertext(text); !long {
+		return text, err
+	}
+
+	head, _ := text.Peek(headBytes) // already buffered
+	if _, form := cipherform.CutPrefix(head); form == cipherform.Column {
+		if _, err := io.WriteString(r.out, cipherform.ColumnPrefix); err != nil {
+			return nil, err
+		}
+	}
+
+	ciphertext, err := cipherform.NewReader(lineReader{text})
+	if err != nil {
+		return nil, err
+	}
+
+	encoder := newBase64Writer(r.out)
+	if _, err := r.app.rewrapStream(ctx, r.client, encoder, r.context, r.aad, ciphertext); err != nil {
+		return nil, fmt.Errorf("line 1: %w", err)
+	}
+	r.count.succeeded++
+
+	if text.Buffered() == 0 { // the line had no line break
+		return strings.NewReader("\n"), encoder.Close()
+	}
+	return text, encoder.Close()
 }
 
 // group rewraps one batch of lines and writes the results. Empty lines are preserved.
