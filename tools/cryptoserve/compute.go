@@ -88,8 +88,9 @@ func (a *app) kdfCommand() *cobra.Command {
 	var salt, info, label, kdfContext bytesOption
 	cmd := &cobra.Command{
 		Use: "kdf --algorithm NAME --bytes N --secret-file FILE", Short: "Derive a key from a secret or a password",
-		Long: `Derive a key from the exact bytes of a file ("-" for standard input). Each function takes
-its own flags:
+		Long: `Derive a key from the exact bytes of a file ("-" for standard input). Unless it is a
+password, text that looks encoded or ends with a line break needs --encoding. Each function
+takes its own flags:
 
   HKDF      --salt and --info
   KBKDF     --label and --kdf-context
@@ -116,10 +117,12 @@ the JSON output reports them:
 			}
 			defer clear(req.Secret)
 			if _, isPassword := algs.Of(algs.Canonical(req.Algorithm), algs.ClassPassword); isPassword && encoding == "" {
-				a.warnOfContainer(req.Secret, encoding)
+				if err := encoding.checkContainer(req.Secret); err != nil {
+					return fmt.Errorf("read %s: %w", inputName(secretFile), err)
+				}
 				encoding = "raw" // a password is text
 			}
-			secret, err := a.rawKey(req.Secret, encoding)
+			secret, err := encoding.rawKey(req.Secret)
 			if err != nil {
 				return fmt.Errorf("read %s: %w", inputName(secretFile), err)
 			}

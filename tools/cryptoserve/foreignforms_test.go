@@ -26,24 +26,31 @@ func TestRawKey(t *testing.T) {
 		"-----BEGIN KEY-----\n" + encoded + "\n-----END KEY-----\n": "pem",
 		encoded + "\n": "base64", base64.RawURLEncoding.EncodeToString([]byte(key)): "base64",
 	} {
-		var stderr strings.Builder
-		a := &app{stderr: &stderr}
-		decoded, _ := a.rawKey([]byte(text), encoding)
-		raw, _ := a.rawKey([]byte(text), "raw")
-		if string(decoded) != key || string(raw) != text || stderr.Len() > 0 {
-			t.Errorf("%q with a flag: got %q, %q and the warning %q", text, decoded, raw, stderr.String())
+		decoded, _ := encoding.rawKey([]byte(text))
+		raw, _ := keyEncoding("raw").rawKey([]byte(text))
+		if string(decoded) != key || string(raw) != text {
+			t.Errorf("%q with a flag: got %q and %q", text, decoded, raw)
 		}
-		raw, _ = a.rawKey([]byte(text), "")
-		if string(raw) != text || !strings.Contains(stderr.String(), "--encoding "+string(encoding)) {
-			t.Errorf("%q: got %q and %q, want the text and a warning", text, raw, stderr.String())
-		}
-	}
-	for text, warns := range map[string]bool{key: false, key + "\n": false, "a pass phrase": false, "a pass phrase\n": true} {
-		var stderr strings.Builder
-		if got, _ := (&app{stderr: &stderr}).rawKey([]byte(text), ""); string(got) != text || (stderr.Len() > 0) != warns {
-			t.Errorf("%q: got %q and the warning %q", text, got, stderr.String())
+
+		_, err := keyEncoding("").rawKey([]byte(text))
+		if err == nil || !strings.Contains(err.Error(), "--encoding "+string(encoding)) {
+			t.Errorf("%q: got %v, want an error that names the encoding", text, err)
 		}
 	}
+
+	for text, rejected := range map[string]bool{
+		key: false, key + "\n": false, "a pass phrase": false, "ein Schlüssel": false, "x\x00" + key: false,
+		"a pass phrase\n": true, "ein Schlüssel\r\n": true, "\ufeffa pass phrase": true, " a pass phrase": true,
+		"\xff\xfef\x00b\x000\x000\x00": true, "a\x00 \x00b\x00!\x00": true, "# key!\nabc": true,
+		`{"kty":"oct","k":"-wD-MDEy"}`: true, "[251, 0, 254]": true, "base64:" + encoded: true,
+		"KEY=fb00fe30313233343536373839616263": true, strings.Repeat("0xfb, ", 15) + "0x00": true,
+	} {
+		got, err := keyEncoding("").rawKey([]byte(text))
+		if rejected && (err == nil || !strings.Contains(err.Error(), "--encoding raw")) || !rejected && string(got) != text {
+			t.Errorf("%q: got %q, %v", text, got, err)
+		}
+	}
+
 	for _, encoding := range []keyEncoding{"hex", "base64", "pem"} {
 		if _, err := encoding.decode([]byte("abc!")); err == nil {
 			t.Errorf("%s accepts other text", encoding)

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/hex"
+	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"regexp"
 	"slices"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -27,6 +30,8 @@ var (
 	hexText    = regexp.MustCompile(`^[\s"]*(?:0[xX])?((?:[[:xdigit:]]{2}[:\s]*)+)[\s"]*$`)
 	base64Text = regexp.MustCompile(`^[\s"]*(?:[\w+/-]{16,}\s+)*[\w+/-]*={0,2}[\s"]*$`)
 	asciiText  = regexp.MustCompile(`^[ -~\s]+$`)
+	// encodedKey matches a key within other text: hex, a list of bytes as in source code, or padded base64.
+	encodedKey = regexp.MustCompile(`[[:xdigit:]]{32}|(?:[0\\]x[[:xdigit:]]{1,2}[,\s]*){16}|[\w+/-]{22}=`)
 )
 
 // guessEncoding returns the text encoding that data appears to have, or "". A random key matches none in practice.
@@ -74,44 +79,75 @@ func (e keyEncoding) decode(data []byte) ([]byte, error) {
 	return nil, fmt.Errorf("the file does not contain exactly one key in %s; check that it is complete", e)
 }
 
-// rawKey returns the secret key in data, in a new slice. Without an encoding, that is data itself, whatever it looks
-// like: decoding it would change the MACs and derived keys of existing scripts.
-func (a *app) rawKey(data []byte, e keyEncoding) ([]byte, error) {
-	if a.warnOfContainer(data, e) {
-		return e.decode(data)
-	}
-
-	text, _ := userfile.Text(data) // nil for binary data
-	switch guess, format := guessEncoding(data), userfile.FormatWarning(data); {
-	case e != "":
-	case guess != "":
-		a.note("warning: the key file looks like %s text, but its %d bytes are used without decoding; add "+
-			"--encoding %s to decode it, or --encoding raw to confirm", guess, len(data), guess)
-	case format != "" && asciiText.Match(text):
-		a.note("warning: the key file is text that %s, and its exact bytes are used; add --encoding raw to confirm", format)
+// rawKey returns the secret key in data, in a new slice. Without an encoding, that is data itself. A file that is
+// evidently in another format is rejected, because either guess can give a valid key that nobody else has.
+func (e keyEncoding) rawKey(data []byte) ([]byte, error) {
+	if err := cmp.Or(e.checkContainer(data), e.checkText(data)); err != nil {
+		return nil, err
 	}
 	return e.decode(data)
 }
 
-// warnOfContainer warns if a file that is used as a raw key is a key or certificate container, and reports whether it
-// did. The encodings raw and pem confirm that this is intended.
-func (a *app) warnOfContainer(data []byte, e keyEncoding) bool {
-	if e == "raw" || e == "pem" {
-		return false
+const useExactBytes = "--encoding raw to use its exact bytes"
+
+// checkText returns a usage error if no encoding is given, and data is text that is unlikely to be the key itself.
+func (e keyEncoding) checkText(data []byte) error {
+	if e != "" {
+		return nil
+	}
+	if guess := guessEncoding(data); guess != "" {
+		return usagef("the file looks like %[1]s text; add --encoding %[1]s to decode it, or %[2]s", guess, useExactBytes)
 	}
 
-	decoded, _ := cmp.Or(e, guessEncoding(data)).decode(data) // the caller reports an error
+	text, _ := userfile.Text(data) // nil for binary data
+	if !asciiText.Match(text) && !isPrintableUTF8(data) {
+		return nil
+	}
+
+	const extract = "save only the key and add --encoding hex or --encoding base64"
+	trimmed := bytes.TrimSpace(text)
+	switch format := userfile.FormatWarning(data); {
+	case bytes.IndexAny(trimmed, "{[") == 0 && json.Valid(trimmed):
+		return usagef(`the file is JSON; %s (for a JWK, its "k" field is base64), or add %s`, extract, useExactBytes)
+	case encodedKey.Match(text):
+		return usagef("the file is text that contains hex or base64; %s, or add %s", extract, useExactBytes)
+	case bytes.Contains(trimmed, []byte("\n")):
+		return usagef("the file has several lines of text; %s, or add %s", extract, useExactBytes)
+	case format != "":
+		return usagef("the file is text that %s, which would change the key; correct the file, or add %s", format,
+			useExactBytes)
+	}
+	return nil
+}
+
+// isPrintableUTF8 reports whether data is UTF-8 text. UTF-16 does not count, because most random data is valid in it.
+func isPrintableUTF8(data []byte) bool {
+	isControl := func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }
+	return utf8.Valid(data) && !bytes.ContainsFunc(data, isControl)
+}
+
+// checkContainer returns a usage error if a file that is used as a raw key is a key or certificate container. The
+// encodings raw and pem confirm that this is intended.
+func (e keyEncoding) checkContainer(data []byte) error {
+	if e == "raw" || e == "pem" {
+		return nil
+	}
+
+	guess := guessEncoding(data)
+	decoded, _ := cmp.Or(e, guess).decode(data) // the caller reports an error
 	defer clear(decoded)
 
 	format := cmp.Or(certfile.Detect(data), certfile.Detect(decoded))
 	if format == nil {
-		return false
+		return nil
 	}
 
-	advice := "check the file and the algorithm"
-	if e == "" { // replacing another encoding would change the key
-		advice += ", or use --encoding raw to confirm that its exact bytes are the key"
+	confirm := "add " + useExactBytes
+	switch {
+	case guess == "pem":
+		confirm = "add --encoding pem to use its decoded bytes, or " + useExactBytes
+	case e != "": // replacing the encoding would change the key
+		confirm = "decode it first and add " + useExactBytes
 	}
-	a.note("warning: the key file is %s, not a raw key, and no key is extracted from it; %s", format.Name, advice)
-	return true
+	return usagef("the file is %s, not a raw key; check the file and the algorithm, or %s", format.Name, confirm)
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/sys/certfile"
-	"cryptoserve/engine/sys/userfile"
 )
 
 // keyFileOption holds the flags that describe the file of 'key import'.
@@ -34,10 +32,9 @@ func (o *keyFileOption) read(a *app, cmd *cobra.Command, name, algorithm string)
 	case len(data) == 0:
 		err = errors.New("file is empty")
 	case secret && o.passwordFile != "":
-		a.warnOfContainer(data, o.encoding)
-		return nil, commandUsageError(cmd, "--password-file applies only to private keys")
+		return nil, commandUsageError(cmd, "--password-file applies only to private keys; check --algorithm")
 	case secret:
-		key, err = o.secretKey(a, data)
+		key, err = o.encoding.rawKey(data)
 	default:
 		key, err = o.privateKey(cmd.Context(), a, data)
 		if err != nil && !slices.Contains(algorithmClasses(cmd), row.Class) {
@@ -48,26 +45,6 @@ func (o *keyFileOption) read(a *app, cmd *cobra.Command, name, algorithm string)
 		return nil, fmt.Errorf("failed to read the key from %s: %w", inputName(name), err)
 	}
 	return key, nil
-}
-
-func (o *keyFileOption) secretKey(a *app, data []byte) ([]byte, error) {
-	if o.encoding != "" || guessEncoding(data) != "pem" {
-		return a.rawKey(data, o.encoding)
-	}
-	// Without --encoding, only this one kind of block is decoded.
-	if block, _ := pem.Decode(userfile.PEM(data)); block == nil || block.Type != "PRIVATE KEY" {
-		content := "PEM text"
-		if format := certfile.Detect(data); format != nil {
-			content = format.Name
-		}
-		return nil, &hintError{
-			err:  fmt.Errorf("the file is %s, but a secret key is raw bytes", content),
-			hint: "check --algorithm; add --encoding pem to decode the file, or --encoding raw to use its text",
-		}
-	}
-	a.note("warning: the file is a private key in PEM, and its decoded bytes become a secret key; check --algorithm, " +
-		"or add --encoding pem to confirm")
-	return keyEncoding("pem").decode(data)
 }
 
 func (o *keyFileOption) privateKey(ctx context.Context, a *app, data []byte) (key []byte, err error) {

@@ -37,7 +37,8 @@ its next version.
 A private key can be PKCS#8, PKCS#1 or SEC 1, in PEM or DER, or in a PKCS#12 or OpenSSH
 file. If it is encrypted, the password is read from the terminal or from --password-file.
 
-A MAC or AES key is the exact bytes of FILE. To decode text, add --encoding.
+A MAC or AES key is the exact bytes of FILE. A file that looks like hex, base64, PEM or
+JSON, or is text with a line break, needs --encoding; "raw" confirms the exact bytes.
 
 The key is wrapped locally before it is sent. Only the node can unwrap it. With
 --protection hsm, only the node's HSM can.

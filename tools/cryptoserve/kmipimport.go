@@ -33,19 +33,17 @@ The import fails if an object of the tenant has the ID, or had it and was destro
 
 			want, asymmetric := kmipKeyContent[in.Type]
 			convertible := asymmetric && !in.Opaque && certfile.Detect(data) != nil
-			if !asymmetric {
-				a.warnOfContainer(data, encoding)
-			}
 
-			switch guess := guessEncoding(data); {
+			switch {
 			case err != nil:
 			case convertible:
-				in.Material, err = kmipKey(data, cmp.Or(encoding, guess), want)
-			case guess != "" && encoding == "": // a wrong key cannot be replaced
-				return commandUsageError(cmd, "the key file looks like %[1]s text; add --encoding %[1]s to decode "+
-					"it, or --encoding raw to use its exact bytes", guess)
+				in.Material, err = kmipKey(data, cmp.Or(encoding, guessEncoding(data)), want)
+			case !asymmetric:
+				in.Material, err = encoding.rawKey(data)
 			default:
-				in.Material, err = encoding.decode(data)
+				if err = encoding.checkText(data); err == nil {
+					in.Material, err = encoding.decode(data)
+				}
 			}
 			if err != nil {
 				return fmt.Errorf("failed to read the key from %s: %w", inputName(args[1]), err)

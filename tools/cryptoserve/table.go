@@ -104,7 +104,7 @@ func (a *app) note(format string, args ...any) {
 // warn prints each distinct server warning once, because the requests of one command repeat them.
 func (a *app) warn(warnings []string) {
 	for _, warning := range warnings {
-		if certfile.IsRawKeyWarning(warning) { // warnOfContainer has warned, or the user has confirmed the key
+		if certfile.IsRawKeyWarning(warning) { // checkContainer has made the user confirm the key
 			continue
 		}
 		if _, repeated := a.warned.LoadOrStore(warning, true); !repeated {

@@ -120,7 +120,7 @@ func (m *populator) imports() {
 	m.useKey("signature", "imported-ed")
 	m.command("key", "import", "imported-ec", ec, "--context", "general", "--algorithm", "ECDSA-P256", "--protection", "hsm")
 	m.useKey("signature", "imported-ec")
-	m.command("key", "import", "imported-mac", mac, "--context", "general", "--algorithm", "HMAC-SHA256")
+	m.command("key", "import", "imported-mac", mac, "--encoding", "raw", "--context", "general", "--algorithm", "HMAC-SHA256")
 	m.useKey("mac", "imported-mac")
 }
 
