@@ -12,4 +12,5 @@ func TestFlagAndArgumentRules(t *testing.T) {
 		cmdtest.CheckSurplusArgs(t, cmd)
 	}
 	cmdtest.CheckFlagRules(t, root)
+	cmdtest.CheckEmptyValues(t, root, nil)
 }

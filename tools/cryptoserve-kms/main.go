@@ -79,7 +79,7 @@ func newRootCommand(parsed *bool) *cobra.Command {
 		_, err := fmt.Fprintf(root.OutOrStdout(), "cryptoserve-kms %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 		return err
 	})
-	cmdutil.ApplyFlagRules(root)
+	cmdutil.ApplyFlagRules(root, nil)
 	return root
 }
 

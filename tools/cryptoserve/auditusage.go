@@ -70,8 +70,6 @@ func selectUses(cmd *cobra.Command, q *wire.AuditUsageQuery) error {
 		return commandUsageError(cmd, "--days must be at least 1, and cannot be used with --month")
 	case given("resource") && !strings.Contains(q.Object, ":"):
 		return commandUsageError(cmd, "--resource must be context:NAME, key:NAME, secret:STORE/PATH or kmip:ID")
-	case given("key-id") && q.KeyID == "":
-		return commandUsageError(cmd, "--key-id must not be empty")
 	}
 
 	q.GroupBy = "resource,key_id"

@@ -58,9 +58,6 @@ directory with only a node's log files by its hash chain, and any other as an ex
 					return err
 				}
 			}
-			if cmd.Flags().Changed("sealer") && want.Sealer == "" {
-				return commandUsageError(cmd, "--sealer must be the ID or name of a user")
-			}
 			return a.verifyEvidence(cmd, args[0], kind, want)
 		},
 	}

@@ -12,14 +12,14 @@ import (
 
 // bytesOption is a byte string given as --NAME TEXT or, for binary data, as --NAME-file FILE.
 type bytesOption struct {
-	target                  *[]byte // request field to fill
-	description, text, file string
+	target                        *[]byte // request field to fill
+	name, description, text, file string
 
 	formatWarning string // set if the file has suspect formatting, such as a trailing newline
 }
 
 func (o *bytesOption) register(cmd *cobra.Command, to *[]byte, name, what, more string) {
-	o.target, o.description = to, what
+	o.target, o.name, o.description = to, name, what
 	cmd.Flags().StringVar(&o.text, name, "", what+" as `text`"+more)
 	cmd.Flags().StringVar(&o.file, name+"-file", "", what+" from a `file`")
 }
@@ -30,8 +30,16 @@ func (o *bytesOption) read() (err error) {
 		return nil
 	}
 	*o.target, err = readFile(o.description, o.file, inputBytes)
+	if err != nil {
+		return err
+	}
+	if len(*o.target) == 0 {
+		return usagef("%s is empty; check the command that wrote it, or omit --%s-file to use no %s", o.file, o.name,
+			o.description)
+	}
+
 	o.formatWarning = userfile.FormatWarning(*o.target)
-	return err
+	return nil
 }
 
 // explain adds a hint to a decryption failure if the file's formatting may be the cause, such as a trailing newline

@@ -49,9 +49,6 @@ A node's file still wins afterward. Remove the adopted keys from each node's fil
 'systemctl reload cryptoserve' there.`,
 			Example: "  cryptoserve cluster settings adopt node-1",
 		}, func(cmd *cobra.Command, args []string) (settingsRequest, error) {
-			if args[0] == "" {
-				return nil, commandUsageError(cmd, "NODE must not be empty")
-			}
 			return func(c *client.Client, ctx context.Context, o settingsOptions) (wire.ClusterSettingsChange, error) {
 				return c.AdoptClusterSettings(ctx, wire.AdoptClusterSettingsRequest{
 					Node: args[0], Revision: o.revision, DryRun: o.dryRun, Confirm: o.confirm, Force: o.force,

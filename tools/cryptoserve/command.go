@@ -144,14 +144,6 @@ func checkOptions(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// warnFormatAsPath warns if -o names a file or directory for cmd, but its value looks like an output format.
-func (a *app) warnFormatAsPath(cmd *cobra.Command) {
-	switch path, _ := cmd.Flags().GetString("out"); strings.ToLower(path) { // "" if the command lacks the flag
-	case outputJSON, outputTable, "yaml":
-		a.note("warning: -o is a path for this command, so the output goes to ./%s; for JSON output, use --json", path)
-	}
-}
-
 // resetUnsetFlags changes the values of only those flags that the user did not set. It calls fill(), which may
 // overwrite any flag variable, and then restores the values given on the command line.
 func resetUnsetFlags(cmd *cobra.Command, fill func()) {

@@ -120,7 +120,10 @@ func (a *app) root() *cobra.Command {
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			cmdutil.WarnRepeatedFlags(cmd)
-			a.warnFormatAsPath(cmd)
+			if err := cmdutil.CheckEmptyArgs(cmd, args); err != nil {
+				return commandUsageError(cmd, "%w", err)
+			}
+
 			a.timeoutSet = cmd.Flags().Changed("timeout")
 			a.oneNode = addressesOneNode(cmd, args)
 			if a.output != outputTable && a.output != outputJSON {
@@ -129,7 +132,7 @@ func (a *app) root() *cobra.Command {
 			if a.timeout <= 0 {
 				return usagef("--timeout must be positive, such as 30s")
 			}
-			if err := checkOptions(cmd); err != nil {
+			if err := cmp.Or(checkOutputPath(cmd), checkOptions(cmd)); err != nil {
 				return err
 			}
 			return a.guardOutputs(cmd, args)
@@ -193,7 +196,7 @@ func (a *app) root() *cobra.Command {
 	cmdutil.AddVersionFlag(root, a.printVersion)
 	addNodeCommand(root)
 	addAliases(root)
-	cmdutil.ApplyFlagRules(root)
+	cmdutil.ApplyFlagRules(root, emptyFlags)
 	cmdutil.AddJSONFlags(root)
 	return root
 }

@@ -41,9 +41,6 @@ file is invalid, or if another version is installed on its host. To change the v
 		Example: `  cryptoserve cluster restart
   cryptoserve cluster restart node-2 node-3`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if slices.Contains(args, "") {
-				return commandUsageError(cmd, "NODE must not be empty")
-			}
 			if r.nodeWait = r.wait; !cmd.Flags().Changed("wait") {
 				r.wait = firstRestartWait
 			}

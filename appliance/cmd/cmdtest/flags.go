@@ -1,6 +1,7 @@
 package cmdtest
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -45,6 +46,34 @@ func CheckFlagRules(t *testing.T, root *cobra.Command) {
 			}
 		})
 	})
+}
+
+// pathPlaceholder matches the placeholder or name of a flag whose value is a path, a key or associated data.
+var pathPlaceholder = regexp.MustCompile(`(?i)^(file|dir|directory|path|key|key-id|aad)$|-(file|dir|out)$`)
+
+// CheckEmptyValues fails the test if a flag accepts an empty value without an entry in mayBeEmpty, if an entry covers
+// a path, a key or associated data, or if an entry is unused.
+func CheckEmptyValues(t *testing.T, root *cobra.Command, mayBeEmpty cmdutil.EmptyFlags) {
+	t.Helper()
+	used := map[string]bool{}
+	cmdutil.Walk(root, func(cmd *cobra.Command) {
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			entry := mayBeEmpty.Match(cmd, f)
+			used[entry] = true
+
+			placeholder, _ := pflag.UnquoteUsage(f)
+			sensitive := pathPlaceholder.MatchString(placeholder) || pathPlaceholder.MatchString(f.Name)
+			if accepted := f.Value.Set("") == nil; accepted != (entry != "") || accepted && sensitive {
+				t.Errorf("%s --%s accepts an empty value: %t", cmd.CommandPath(), f.Name, accepted)
+			}
+		})
+	})
+
+	for _, entry := range mayBeEmpty {
+		if !used[entry] {
+			t.Errorf("there is no flag %q", entry)
+		}
+	}
 }
 
 func checkDecimal(t *testing.T, name string, value pflag.Value) {

@@ -50,17 +50,28 @@ func (v *singleValue) Set(text string) error {
 	return nil
 }
 
-// ApplyFlagRules makes all integer flags ignore leading zeros, and counts the occurrences of single-value flags for
-// WarnRepeatedFlags. Call it after the commands have their flags.
-func ApplyFlagRules(root *cobra.Command) {
-	apply := func(f *pflag.Flag) {
-		switch f.Value.(type) {
-		case pflag.SliceValue, Repeatable, *singleValue:
-		default:
-			f.Value = &singleValue{Value: f.Value, name: f.Name}
-		}
-	}
+// ApplyFlagRules makes all flags but those in mayBeEmpty reject an empty value, makes integer flags ignore leading
+// zeros, and counts the occurrences of single-value flags for WarnRepeatedFlags. Call it once, after the commands have
+// their flags.
+func ApplyFlagRules(root *cobra.Command, mayBeEmpty EmptyFlags) {
+	done := map[*pflag.Flag]bool{}
 	Walk(root, func(cmd *cobra.Command) {
+		apply := func(f *pflag.Flag) {
+			if done[f] {
+				return
+			}
+			done[f] = true
+
+			_, isList := f.Value.(pflag.SliceValue)
+			_, repeatable := f.Value.(Repeatable)
+			if mayBeEmpty.Match(cmd, f) == "" {
+				rejectEmpty(f)
+			}
+			if !isList && !repeatable {
+				f.Value = &singleValue{Value: f.Value, name: f.Name}
+			}
+		}
+
 		cmd.Flags().VisitAll(apply)
 		cmd.PersistentFlags().VisitAll(apply)
 	})

@@ -39,6 +39,10 @@ Exit codes:
 		SilenceErrors: true,
 		PersistentPreRunE: func(c *cobra.Command, args []string) error {
 			cmdutil.WarnRepeatedFlags(c)
+			if err := cmdutil.CheckEmptyArgs(c, args); err != nil {
+				return usageError{err}
+			}
+
 			if err := runAsService(c, args); err != nil {
 				return err
 			}
@@ -70,9 +74,14 @@ Exit codes:
 		group.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 	}
 	cmdutil.AddVersionFlag(root, func() error { return printVersion(out) })
-	cmdutil.ApplyFlagRules(root)
+	cmdutil.ApplyFlagRules(root, emptyFlags)
 	cmdutil.AddJSONFlags(root)
 	return root
+}
+
+// emptyFlags lists the flags for which an empty value selects the default. All others reject it.
+var emptyFlags = cmdutil.EmptyFlags{
+	"--audit", "--cluster", "--join", "--key-type", "--kmip", "--listen", "--name", "dev --token",
 }
 
 // rejectUnknownCommand returns a usage error if a command group is given an argument that is not a subcommand.

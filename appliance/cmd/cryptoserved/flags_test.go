@@ -15,6 +15,7 @@ func TestFlagAndArgumentRules(t *testing.T) {
 	root := newRootCommand(io.Discard, io.Discard)
 	cmdtest.CheckSurplusArgs(t, root, "cryptoserved config show")
 	cmdtest.CheckFlagRules(t, root)
+	cmdtest.CheckEmptyValues(t, root, emptyFlags)
 }
 
 func TestJSONErrors(t *testing.T) {

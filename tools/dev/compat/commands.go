@@ -86,8 +86,13 @@ func Commands(root *cobra.Command) (facts []string) {
 			if f.Shorthand != "" {
 				add("-%s is --%s", f.Shorthand, f.Name)
 			}
-			if f.DefValue != "" {
-				add("--%s is %s when absent", f.Name, f.DefValue)
+
+			absent := f.DefValue
+			if absent == "" && f.Value.String() == "[]" { // cmdutil hides the default of a list from the help
+				absent = "[]"
+			}
+			if absent != "" {
+				add("--%s is %s when absent", f.Name, absent)
 			}
 		}
 		c.LocalFlags().VisitAll(flag) // an inherited flag is listed only where it is defined
