@@ -105,6 +105,9 @@ func (a *app) initNode(ctx context.Context, node *newNode, answers, out, outDir 
 			return err
 		}
 	}
+
+	a.files.add(statPath(in.Custodians), otherInput, "the custodian ceremony")
+	a.files.addSettingFiles("", in.ClusterSettings, filepath.Dir(answers))
 	if err := readCeremony(&in); err != nil {
 		return a.setupFile.at("custodians", err)
 	}

@@ -67,7 +67,8 @@ func (a *app) openOutput(name string, secret bool) (sink, error) {
 	}
 
 	number := descriptor(place)
-	if direct := number >= 0 || exists && !info.Mode().IsRegular(); direct {
+	isSpecial := exists && !info.Mode().IsRegular()
+	if number >= 0 || isSpecial {
 		if err := a.files.checkOverwrite(info); err != nil {
 			return nil, err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -48,7 +49,7 @@ func (a *app) guardOutputs(cmd *cobra.Command, args []string) error {
 
 	a.addArgumentInputs(cmd, args)
 	a.addFlagInputs(cmd)
-	a.addSettingInputs()
+	a.addConnectionInputs()
 
 	// A command can also read standard input without naming it, for example to get a password.
 	if stdin := statStream(a.stdin); g.inputAt(stdin) == nil {
@@ -94,8 +95,8 @@ func (a *app) addFlagInputs(cmd *cobra.Command) {
 	})
 }
 
-// addSettingInputs records the files that select the server and the credential.
-func (a *app) addSettingInputs() {
+// addConnectionInputs records the files that select the server and the credential.
+func (a *app) addConnectionInputs() {
 	env := func(name string) string { return strings.TrimSpace(a.getenv(name)) }
 
 	tokenFile := a.tokenFile
@@ -109,6 +110,27 @@ func (a *app) addSettingInputs() {
 	a.files.add(statPath(daemonConfig), otherInput, "the node's configuration")
 	if store := a.store(); store.Dir != "" {
 		a.files.add(statPath(store.SessionPath()), otherInput, "the saved login")
+	}
+}
+
+// addSettingFiles records the files that cluster settings such as ca_file name. A relative path starts at dir.
+func (g *outputGuard) addSettingFiles(key string, value any, dir string) {
+	switch value := value.(type) {
+	case map[string]any:
+		for key, field := range value {
+			g.addSettingFiles(key, field, dir)
+		}
+	case []any:
+		for _, item := range value {
+			g.addSettingFiles(key, item, dir)
+		}
+	case string:
+		if !filepath.IsAbs(value) {
+			value = filepath.Join(dir, value)
+		}
+		if strings.HasSuffix(key, "_file") {
+			g.add(statPath(value), otherInput, "the setup answer "+key)
+		}
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"cryptoserve/engine/material/custodian"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -68,6 +70,19 @@ func TestSecretAndCiphertextNeedSeparateFiles(t *testing.T) {
 		if code, stderr := b.run("datakey --context x --force " + flags); code != exitUsage {
 			t.Errorf("%s: exit code %d: %s", flags, code, stderr)
 		}
+	}
+}
+
+func TestForcedInitKeepsTheFilesThatItsAnswersName(t *testing.T) {
+	b := newGuardBench(t)
+	ceremony, err := custodian.Encode(&entity.Custodians{ID: "ceremony"})
+	b.must(err)
+	b.write("ceremony.pem", string(ceremony))
+	b.write("answers/token", precious)
+	b.write("answers/init.yaml", "owners: [alice]\ncustodians: ceremony.pem\ncluster_settings:\n  metrics.token_file: token\n")
+
+	for _, name := range []string{"ceremony.pem", "answers/token"} {
+		b.expectRefused(name, "init --file answers/init.yaml --force -o "+name, "same file")
 	}
 }
 

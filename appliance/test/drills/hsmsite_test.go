@@ -117,7 +117,7 @@ var keyCommands = map[keys.Purpose][]string{
 		"cryptoserve agree CLIENT KEY out",
 	},
 	keys.PurposeKEM: {
-		"cryptoserve kem encapsulate CLIENT KEY --secret-out secret --ciphertext-out out",
+		"cryptoserve kem encapsulate CLIENT KEY --secret-out secret --ciphertext-out out --force",
 		"cryptoserve kem decapsulate CLIENT KEY out --raw | cmp - secret",
 	},
 }
