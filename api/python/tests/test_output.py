@@ -221,8 +221,13 @@ def test_source_is_replaced_only_by_a_complete_result(save: Save, old: Path) -> 
 
 
 def test_credential_is_private(old: Path, tmp_path: Path) -> None:
+    user, group, _ = access(old)
     files.write(old, {"access_token": "a"})
-    assert access(old) == (os.geteuid(), os.getegid(), 0o600)
+    assert access(old) == (user, group, 0o600)
+
+    old.chmod(0o660)
+    files.write(old, {"access_token": "b"})
+    assert access(old) == (user, group, 0o600 if group == os.getegid() else 0o640)
 
     os.mkfifo(tmp_path / "pipe")
     with pytest.raises(OSError, match="not a regular file"):

@@ -165,7 +165,7 @@ def _members(text: str) -> Dict[str, Any]:
 
 
 def write(path: Path, members: Mapping[str, Any]) -> None:
-    """Atomically replaces a file, with mode 0600."""
+    """Atomically replaces a credential file, and keeps it from other users."""
     make_directory(path.parent)
     save(path, [_encode(members)], private=True)
 

@@ -36,7 +36,7 @@ def save(target: _Name, pieces: Iterable[bytes], *, source: Optional[IO[bytes]] 
     """Writes chunks to a target, which is opened before the first chunk is requested.
 
     ``source`` is the file that the chunks are computed from. ``private`` is for credentials: the target must be a
-    regular file, and gets mode 0600 even if it exists.
+    regular file, and other users lose their access to it.
     """
     try:
         with closing(_sink(target, source, private)) as sink:
@@ -110,14 +110,14 @@ def _sink(target: _Name, source: Optional[IO[bytes]], private: bool) -> Union[_R
     if private and is_special:
         raise OSError(errno.EINVAL, "it is not a regular file", name)
     if private:
-        return _Replacement(os.path.realpath(name), None, inherit=False)
+        return _Replacement(os.path.realpath(name), None, private=True)
 
     path = _follow_links(name)
     if status is None and os.path.islink(name):
         problem = f"the symbolic link's target {path} does not exist; pass that path, or remove the link"
         raise FileNotFoundError(errno.ENOENT, problem, name)
     if not is_special and not _DESCRIPTOR.fullmatch(path):
-        return _Replacement(path, source, inherit=True)
+        return _Replacement(path, source, private=False)
 
     if status and source and _feeds_itself(status, source):
         raise ValueError(f"writing directly to {name} would damage the source, which is the same file; choose another")
@@ -144,11 +144,11 @@ def _feeds_itself(target: os.stat_result, source: IO[bytes]) -> bool:
 class _Replacement:
     """Output that creates or replaces a regular file on commit."""
 
-    def __init__(self, path: str, source: Optional[IO[bytes]], inherit: bool) -> None:
+    def __init__(self, path: str, source: Optional[IO[bytes]], private: bool) -> None:
         self._path = path
         self._source = source
         self._source_before = os.fstat(source.fileno()) if source else None
-        self._staged = StagedFile(path, inherit)
+        self._staged = StagedFile(path, private)
 
     def start(self) -> Waits:
         yield from ()

@@ -10,6 +10,7 @@ import os
 import secrets
 import shutil
 import signal
+import stat
 import subprocess
 import tempfile
 from contextlib import ExitStack, contextmanager, suppress
@@ -26,13 +27,13 @@ _REMOVE_IF_ORPHANED = 'trap "" HUP INT TERM; read -r _ || rm -f -- "$1"'
 class StagedFile:
     """The new content of a file. Nothing is visible before ``publish``.
 
-    The file gets mode 0600 or, with ``inherit``, the owner, group, mode and ACL of a file that it replaces.
+    A new file has mode 0600. A replacement keeps the owner and group and, unless it is ``private``, the mode and ACL.
     """
 
-    def __init__(self, path: str, inherit: bool) -> None:
+    def __init__(self, path: str, private: bool) -> None:
         self._path = path
         self._directory = os.path.dirname(path)
-        self._inherit = inherit
+        self._private = private
 
         linkable = _create_linkable(self._directory)
         self._is_linkable = linkable is not None
@@ -116,7 +117,7 @@ class StagedFile:
 
     def _adopt_access(self, handle: int) -> bool:
         """Copies the owner and permissions of the file to be replaced, and returns False if that is not permitted."""
-        if not self._inherit or os.name != "posix":
+        if os.name != "posix":
             return True
 
         try:
@@ -124,9 +125,14 @@ class StagedFile:
         except FileNotFoundError:
             return True
 
+        if self._private:
+            with suppress(OSError):  # the file then stays private to this process's user
+                _adopt_private_access(self._path, old, handle)
+            return True
+
         try:
             os.fchown(handle, old.st_uid, old.st_gid)
-            _copy_acl(self._path, handle)
+            _set_acl(handle, _read_acl(self._path))
             os.fchmod(handle, old.st_mode & 0o777)
         except OSError:
             return False
@@ -150,20 +156,36 @@ def _link_descriptor(handle: int, path: str) -> None:
     os.link(f"{_DESCRIPTORS}/{handle}", path, src_dir_fd=handle, follow_symlinks=True)
 
 
-def _copy_acl(path: str, handle: int) -> None:
-    """Copies a Linux ACL, or its absence. With an ACL, the group bits of a mode are a mask, not the group's access."""
-    if not hasattr(os, "getxattr"):
-        return
+def _adopt_private_access(path: str, old: os.stat_result, handle: int) -> None:
+    """Keeps the owner of a credential, so that a service can still read a token that root has refreshed.
 
-    absent = (errno.ENODATA, *_UNSUPPORTED)
-    with _ignoring(*absent):
-        os.removexattr(handle, _ACL)  # the directory's default
+    The group keeps read access only if that was a deliberate choice. A umask alone cannot assign another group.
+    """
+    group_was_assigned = old.st_gid != os.fstat(handle).st_gid
+    was_public = old.st_mode & stat.S_IRWXO
+    keeps_group = group_was_assigned and not was_public and not _read_acl(path)
+    allowed = stat.S_IRWXU | (stat.S_IRGRP if keeps_group else 0)
 
-    acl = b""
-    with _ignoring(*absent):
-        acl = os.getxattr(path, _ACL)
+    os.fchown(handle, old.st_uid, old.st_gid)
+    _set_acl(handle, b"")
+    os.fchmod(handle, old.st_mode & allowed)
+
+
+def _read_acl(path: str) -> bytes:
+    """Returns a file's Linux ACL, if any. With an ACL, the group bits of a mode are a mask, not the group's access."""
+    if hasattr(os, "getxattr"):
+        with _ignoring(errno.ENODATA, *_UNSUPPORTED):
+            return os.getxattr(path, _ACL)
+    return b""
+
+
+def _set_acl(handle: int, acl: bytes) -> None:
+    """Sets an ACL or, if it is empty, removes the one that the file got from its directory."""
     if acl:
         os.setxattr(handle, _ACL, acl)
+    elif hasattr(os, "removexattr"):
+        with _ignoring(errno.ENODATA, *_UNSUPPORTED):
+            os.removexattr(handle, _ACL)
 
 
 def _reserve(handle: int, size: int) -> None:
