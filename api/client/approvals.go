@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"cryptoserve/api/wire"
 )
@@ -39,14 +40,16 @@ func callApprovable[T any](ctx context.Context, c *Client, op operation) (Change
 func (c *Client) PlanAct(ctx context.Context, req wire.ActRequest) (wire.ActPlan, error) {
 	op := post(apiPath("plan"), req)
 	op.repeatable = true
-	return call[wire.ActPlan](WithPlan(ctx, ""), c, op)
+	return call[wire.ActPlan](context.WithValue(ctx, planKey{}, nil), c, op)
 }
 
 type planKey struct{}
 
+var errEmptyPlan = errors.New("client: the digest passed to WithPlan is empty; pass ActPlan.Plan, or omit WithPlan")
+
 // WithPlan returns a context that ties a destructive operation to a plan, the preview of its effects that PlanAct
 // returned. digest identifies that plan. If the effects have changed since the preview, the server rejects the
-// operation and returns the current plan in Error.ActPlan.
+// operation and returns the current plan in Error.ActPlan. An empty digest fails the operation.
 func WithPlan(ctx context.Context, digest string) context.Context {
 	return context.WithValue(ctx, planKey{}, digest)
 }

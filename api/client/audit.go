@@ -130,7 +130,7 @@ func (c *Client) AuditLines(ctx context.Context, q wire.AuditLinesQuery) ([]byte
 	}
 	lines := apiPath("audit/lines")
 	lines.path += "?" + values.Encode()
-	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: lines, authenticated: true, repeatable: true, mediaType: "application/x-ndjson"})
+	return call[[]byte](ctx, c, operation{method: http.MethodGet, endpoint: lines, authenticated: true, repeatable: true, mediaType: linesType})
 }
 
 // WriteAuditUsage writes usage as CSV with a header row.

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"mime"
 	"net/http"
 	"net/url"
@@ -23,43 +22,8 @@ import (
 const (
 	jsonType   = "application/json"
 	streamType = "application/octet-stream"
+	linesType  = "application/x-ndjson"
 )
-
-// Retry configures retries with exponential backoff. The delay after attempt n is a random 50% to 100% of MinWait *
-// 2^(n-1), capped at MaxWait. A longer Retry-After from the server takes precedence.
-type Retry struct {
-	// Attempts is the maximum number of attempts per call. 1 disables retries. The default is 4, plus
-	// the attempts that it takes to find a serving node among more than three addresses.
-	Attempts int
-	// MinWait is the base delay after the first attempt. The default is 100 ms.
-	MinWait time.Duration
-	// MaxWait caps each delay. The default is 5 s. If the server requests a longer delay, the call fails.
-	MaxWait time.Duration
-}
-
-func (r Retry) withDefaults() (Retry, error) {
-	r.Attempts = orDefault(r.Attempts, 4)
-	r.MinWait = orDefault(r.MinWait, 100*time.Millisecond)
-	r.MaxWait = orDefault(r.MaxWait, max(5*time.Second, r.MinWait))
-	if r.Attempts < 0 || r.MinWait < 0 || r.MaxWait < r.MinWait {
-		return Retry{}, errors.New("client: Retry requires Attempts >= 0 and 0 <= MinWait <= MaxWait")
-	}
-	return r, nil
-}
-
-// backoff returns how long to wait after the given number of failed attempts.
-func (r Retry) backoff(attempts int) time.Duration {
-	wait := r.MinWait
-	for range attempts - 1 {
-		if wait >= r.MaxWait/2 {
-			wait = r.MaxWait
-			break
-		}
-		wait *= 2
-	}
-	half := wait / 2
-	return half + rand.N(wait-half+1) //nolint:gosec // retry jitter is not security-sensitive
-}
 
 // operation describes an API request.
 type operation struct {
@@ -87,6 +51,9 @@ type operation struct {
 	// approval, if set, receives the pending approval request of a 202 response.
 	approval *wire.Approval
 }
+
+// isLong reports whether the operation is exempt from the default timeout.
+func (op *operation) isLong() bool { return op.longRunning || op.generatesKey }
 
 // endpoint holds an API path, or the error that occurred while building the path.
 type endpoint struct {
@@ -158,107 +125,30 @@ func execute[T any](ctx context.Context, c *Client, op operation) (T, error) {
 			return none, fmt.Errorf("client: encode request: %w", err)
 		}
 	}
-	renewed, extra := false, 0
-	for attempts := 1; ; attempts++ {
-		node, err := c.attempt(ctx, op, body, &answer, attempts >= c.retry.Attempts)
-		if err == nil {
-			return answer, nil
-		}
-		if ctx.Err() != nil {
-			return none, fmt.Errorf("client: %w", context.Cause(ctx))
-		}
-		if !renewed && op.authenticated && c.invalidateToken(err) {
-			renewed = true
-			continue
-		}
-		canFailOver := c.failOver(ctx, node, err)
-		if canFailOver && c.hasExtraAttempt(extra) {
-			attempts, extra = attempts-1, extra+1
-		}
-		if err := c.waitForRetry(ctx, err, attempts, op.repeatable, canFailOver); err != nil {
-			return none, err
-		}
-	}
-}
 
-// hasExtraAttempt reports whether a call that has used the given number of extra attempts may fail over without
-// counting the failed attempt. After a switchover, a call may have to try every address of the former site.
-func (c *Client) hasExtraAttempt(used int) bool {
-	const covered = 3 // by the default of Retry.Attempts
-	return c.extraAttempts && int64(used) < c.nodes.size.Load()-covered
-}
+	ctx, err := c.admit(ctx)
+	if err != nil {
+		return none, err
+	}
 
-// invalidateToken tells the TokenSource that the server rejected its token, and reports whether a new token may be
-// available. The server does not execute a request whose token it rejects, so even a non-repeatable call can then be
-// retried.
-func (c *Client) invalidateToken(failed error) bool {
-	apiErr, ok := errors.AsType[*Error](failed)
-	source, can := c.token.(interface{ invalidate(rejection *Error) bool })
-	return ok && can && apiErr.Status == http.StatusUnauthorized && source.invalidate(apiErr)
-}
-
-// waitForRetry waits until the next attempt is due, or returns an error if the call must not be retried. If canFailOver
-// is true, the next attempt goes to another node and needs no delay.
-func (c *Client) waitForRetry(ctx context.Context, failed error, attempts int, repeatable, canFailOver bool) error {
-	again, after := shouldRetry(failed, repeatable)
-	if canFailOver && attempts < c.retry.Attempts && (again || neverSent(failed)) {
-		return nil
+	if err := c.sendWithRetries(ctx, op, body, &answer); err != nil {
+		return none, err
 	}
-	if !again || attempts >= c.retry.Attempts || after > c.retry.MaxWait {
-		return failed
-	}
-	notifyBackoff(ctx)
-	timer := time.NewTimer(max(after, c.retry.backoff(attempts)))
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		timer.Stop()
-		return fmt.Errorf("client: %w; last attempt failed: %w", context.Cause(ctx), failed)
-	}
-}
-
-// neverSent reports whether the request is known not to have reached the server.
-func neverSent(err error) bool {
-	connect, ok := errors.AsType[*ConnectError](err)
-	return ok && !connect.Sent
-}
-
-// shouldRetry reports whether a failed attempt may be retried, and the minimum delay.
-func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
-	var apiErr *Error
-	if errors.As(err, &apiErr) {
-		// Two errors guarantee that the request was not executed: rate limiting and a stale replica (a node that has
-		// lost contact with the cluster). After any other retryable error, such as a commit timeout, the operation may
-		// have taken effect or may still do so.
-		untouched := apiErr.Status == http.StatusTooManyRequests || apiErr.Code == codeStaleReplica
-		return apiErr.Retryable && (repeatable || untouched), apiErr.RetryAfter
-	}
-	var connect *ConnectError
-	if errors.As(err, &connect) {
-		var badCertificate *tls.CertificateVerificationError
-		if errors.As(err, &badCertificate) {
-			return false, 0 // retrying cannot fix a certificate
-		}
-		return repeatable || !connect.Sent, 0
-	}
-	return false, 0
+	return answer, nil
 }
 
 // attempt sends the request once and decodes the response into out. It returns the node that it chose, which is nil if
 // the attempt failed earlier. The last attempt of a call is never abandoned.
-func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any, last bool) (*clusterNode, error) {
-	timeout := c.timeout
-	if op.longRunning {
-		timeout = c.longTimeout
+func (c *Client) attempt(
+	ctx context.Context, op operation, body []byte, out any, deadline time.Time, last bool,
+) (*clusterNode, error) {
+	if limit := c.retry.AttemptTimeout; limit > 0 && !op.isLong() && limit < time.Until(deadline) {
+		deadline = time.Now().Add(limit)
 	}
-	if op.generatesKey {
-		timeout = c.keygenTimeout
-		if c.onKeygen != nil {
-			defer c.onKeygen(ctx)()
-		}
+	if op.generatesKey && c.onKeygen != nil {
+		defer c.onKeygen(ctx)()
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	// Get the token first, because a refresh may find that the preferred node is down.
 	token, err := c.accessToken(ctx, op)
@@ -274,7 +164,7 @@ func (c *Client) attempt(ctx context.Context, op operation, body []byte, out any
 
 	watch := &nodeWatch{client: c, node: node, last: last, abandonSent: op.repeatable || op.blocksCalls}
 	watch.patient = !op.repeatable || strings.HasPrefix(op.path, "/health/") // a health route describes this node
-	watch.brief = !watch.patient && !op.longRunning && !op.generatesKey
+	watch.brief = !watch.patient && !op.isLong()
 
 	err = on.send(watch.start(ctx, cancel), op, token, body, out, &watch.sent)
 	if watch.stop(ctx, err) {
@@ -331,10 +221,10 @@ func (c *Client) send(ctx context.Context, op operation, token string, body []by
 	recordReceipt(ctx, resp.Header)
 	if raw, ok := out.(*[]byte); ok && op.mediaType != "" {
 		*raw = answer
-		return nil
+		return checkDownload(resp, answer)
 	}
 	if err := decodeResponse(answer, out); err != nil {
-		return fmt.Errorf("client: %w: %s", ErrAnswer, describeJSONError(err))
+		return cmp.Or(checkEncoding(resp), fmt.Errorf("client: %w: %s", ErrAnswer, describeJSONError(err)))
 	}
 	c.warnings.addResponse(out)
 	return nil
@@ -406,13 +296,19 @@ func (c *Client) newRequest(ctx context.Context, op operation, token string, bod
 	}
 	req.Header.Set("User-Agent", c.userAgent)
 	req.Header.Set("Accept", cmp.Or(op.mediaType, jsonType)+", "+ProblemType)
+	if op.mediaType != "" {
+		req.Header.Set("Accept-Encoding", "identity")
+	}
 	if !op.authenticated {
 		return req, nil
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
 	sendDigest(ctx, req.Header)
 	sendManifestMark(ctx, req.Header)
-	if plan, _ := ctx.Value(planKey{}).(string); plan != "" && op.method != http.MethodGet {
+	if plan, ok := ctx.Value(planKey{}).(string); ok && op.method != http.MethodGet {
+		if plan == "" {
+			return nil, errEmptyPlan
+		}
 		req.Header.Set(wire.PlanHeader, plan)
 	}
 	return req, nil

@@ -51,9 +51,9 @@ type Config struct {
 	Token TokenSource
 	// Retry configures retries. The zero value selects the defaults.
 	Retry Retry
-	// Timeout limits one attempt, from dialing to the last byte of the response. The default is 30 s. Use the call's
-	// context to limit all attempts together. For streams, Timeout is an idle timeout. Backups, rehearsals and restores have
-	// no default.
+	// Timeout limits a call, including its retries and a token refresh. The default is 30 s. For streams, Timeout is an
+	// idle timeout. Backups, rehearsals and restores have no default. Once all nodes have been silent for this long,
+	// calls fail immediately; see Outages in the package documentation.
 	Timeout time.Duration
 	// KeygenTimeout replaces Timeout for calls that may generate a key pair in the HSM, such as CreateKey. The default is
 	// Timeout if that is set, and otherwise wire.KeygenTimeout, which leaves the deadline to the node.
@@ -76,6 +76,7 @@ type Config struct {
 type Client struct {
 	server           string // scheme and host, no trailing slash
 	nodes            *nodePool
+	silence          *silence
 	discovery        *discovery // nil if the client does not ask for the cluster's addresses
 	extraAttempts    bool       // Retry.Attempts is the default; see hasExtraAttempt
 	http             *http.Client
@@ -112,6 +113,7 @@ func New(cfg Config) (*Client, error) {
 	c := &Client{
 		server:           server,
 		nodes:            nodes,
+		silence:          &silence{created: time.Now()},
 		extraAttempts:    cfg.Retry.Attempts == 0,
 		token:            cfg.Token,
 		retry:            retry,
@@ -165,10 +167,15 @@ func proxyRejection(_ context.Context, proxy *url.URL, _ *http.Request, response
 		proxy.Host, response.StatusCode)
 }
 
-// WithTimeout returns a copy of c with a different Config.Timeout for ordinary calls. The copy shares c's connections.
+// Timeout returns the time limit of an ordinary call.
+func (c *Client) Timeout() time.Duration { return c.timeout }
+
+// WithTimeout returns a copy of c with a different Config.Timeout for ordinary calls, and no Retry.AttemptTimeout. The
+// copy shares c's connections.
 func (c *Client) WithTimeout(timeout time.Duration) *Client {
 	other := *c
 	other.timeout = orDefault(timeout, defaultTimeout)
+	other.retry.AttemptTimeout = 0
 	return &other
 }
 

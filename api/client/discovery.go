@@ -75,7 +75,7 @@ func (c *Client) do(req *http.Request) (*http.Response, error) {
 	if ask {
 		req.Header.Set(wire.DiscoveryHeader, "1")
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.roundTrip(req)
 	if ask && err == nil && resp.TLS != nil {
 		d.learn(c.server, resp.Header)
 	}

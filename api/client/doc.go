@@ -34,11 +34,16 @@
 // operations and reads are always safe to retry. Other operations, such as refresh, rotate, create and import, are
 // retried only if the request is known not to have executed. A stream is retried only before the response begins, and
 // only if its source is seekable or still unread. The client honors Retry-After (RFC 9110 section 10.2.3), and gives up
-// if it exceeds Retry.MaxWait.
+// if it exceeds Retry.MaxWait. Config.Timeout limits all attempts together.
 //
 // # Failover
 //
 // With several nodes, the client probes a node's liveness when an attempt has taken 200 ms. If the node does not
 // respond within 400 ms, an attempt that is safe to retry moves to another node. A node that is unresponsive or not
 // serving receives no calls until a background readiness probe succeeds, unless all nodes are down.
+//
+// # Outages
+//
+// Once all nodes have been silent for Config.Timeout, the client sends one call per second. The others fail immediately
+// with a *ConnectError whose Sent is false, until any response arrives or the client has been idle for a minute.
 package client

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/http/httptrace"
 	"sync/atomic"
 	"time"
 )
@@ -48,7 +47,7 @@ func (p *nodePool) probeLiveness(c *Client, node *clusterNode) *livenessProbe {
 	go func() {
 		defer close(probe.done)
 
-		status, err := c.probe(node.server+"/health/ready", timeout)
+		status, err := c.probe(node, timeout)
 		switch {
 		case err != nil:
 			probe.err = errUnresponsive
@@ -94,7 +93,7 @@ type nodeWatch struct {
 	// brief attempts are expected to return immediately, so they can be overdue.
 	brief bool
 
-	sent    atomic.Bool // the attempt has a connection, so part of the request may have been sent
+	connectionTrace
 	timer   *time.Timer
 	stopped atomic.Bool // by stop, or by abandoning the attempt
 	reason  error       // why the attempt was abandoned; written before stopped
@@ -106,9 +105,7 @@ func (w *nodeWatch) start(ctx context.Context, cancel func()) context.Context {
 	if w.node != nil && w.client.nodes.several() {
 		w.timer = time.AfterFunc(w.client.nodes.slowAfter, func() { w.run(ctx, cancel) })
 	}
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { w.sent.Store(true) },
-	})
+	return w.attach(ctx)
 }
 
 func (w *nodeWatch) run(ctx context.Context, cancel func()) {
@@ -165,6 +162,11 @@ func (w *nodeWatch) mayAbandon(reason error) bool {
 
 // stop ends the watch and reports whether it abandoned the attempt. result is the attempt's error.
 func (w *nodeWatch) stop(ctx context.Context, result error) (abandoned bool) {
+	interrupted := result != nil && ctx.Err() != nil && wraps[*ConnectError](result)
+	if interrupted {
+		w.client.retireConnection(w.node, &w.connectionTrace)
+	}
+
 	if w.timer == nil {
 		return false
 	}
@@ -173,7 +175,7 @@ func (w *nodeWatch) stop(ctx context.Context, result error) (abandoned bool) {
 		return true
 	}
 	// A caller whose deadlines are shorter than slowAfter would otherwise stay on an unresponsive node.
-	if _, noResponse := errors.AsType[*ConnectError](result); noResponse && ctx.Err() != nil {
+	if interrupted {
 		w.client.nodes.probeLiveness(w.client, w.node)
 	}
 	return false

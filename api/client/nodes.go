@@ -58,6 +58,8 @@ type clusterNode struct {
 	probing   bool // a readiness probe is in flight
 	nextProbe time.Time
 	liveness  *livenessProbe // the latest liveness probe, or nil
+
+	retiring atomic.Bool // see retireConnection
 }
 
 // newNodePool parses a comma-separated list of base URLs and returns the first URL and a pool of all nodes.
@@ -182,7 +184,7 @@ func (p *nodePool) startDueProbes(c *Client) {
 // probeReadiness is the only function that marks a node as up again. failures is the node's count when the probe began.
 func (p *nodePool) probeReadiness(c *Client, node *clusterNode, failures int) {
 	began := time.Now()
-	status, err := c.probe(node.server+"/health/ready", readinessTimeout)
+	status, err := c.probe(node, readinessTimeout)
 	now := time.Now()
 
 	p.mu.Lock()
@@ -201,17 +203,31 @@ func (p *nodePool) probeReadiness(c *Client, node *clusterNode, failures int) {
 	p.update()
 }
 
-// probe requests a health route and returns the HTTP status. It is independent of the call that triggers it.
-func (c *Client) probe(url string, timeout time.Duration) (status int, err error) {
+// newProbe returns a request for a node's readiness.
+func (c *Client) newProbe(ctx context.Context, node *clusterNode) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, node.server+"/health/ready", http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Set("User-Agent", c.userAgent)
+	return req, nil
+}
+
+// probe requests a node's readiness and returns the HTTP status. It is independent of the call that triggers it.
+func (c *Client) probe(node *clusterNode, timeout time.Duration) (status int, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+
+	var trace connectionTrace
+	req, err := c.newProbe(trace.attach(ctx), node)
 	if err != nil {
 		return 0, err
 	}
-	req.Header.Set("User-Agent", c.userAgent)
-	resp, err := c.http.Do(req)
+
+	resp, err := c.roundTrip(req)
 	if err != nil {
+		c.retireConnection(node, &trace)
 		return 0, err
 	}
 	defer func() { _ = resp.Body.Close() }() // close errors do not affect the result

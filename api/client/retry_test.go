@@ -281,11 +281,11 @@ func (h *hangingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, r.Context().Err()
 }
 
-func TestTimeoutBoundsEachTry(t *testing.T) {
+func TestTimeoutBoundsAllAttempts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := New(Config{
-			Server: "https://node", Token: StaticToken("t"), Timeout: 7 * time.Second,
-			Retry: Retry{Attempts: 3, MinWait: time.Nanosecond, MaxWait: time.Nanosecond},
+			Server: "https://node", Token: StaticToken("t"), Timeout: 17 * time.Second,
+			Retry: Retry{MinWait: time.Nanosecond, MaxWait: time.Nanosecond, AttemptTimeout: 7 * time.Second},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -298,8 +298,8 @@ func TestTimeoutBoundsEachTry(t *testing.T) {
 		if !errors.As(err, &connect) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want a ConnectError wrapping context.DeadlineExceeded", err)
 		}
-		if took := time.Since(start).Round(time.Second); server.attempts != 3 || took != 21*time.Second {
-			t.Errorf("%d tries in %v, want 3 in 21s", server.attempts, took)
+		if took := time.Since(start).Round(time.Second); server.attempts != 3 || took != 17*time.Second {
+			t.Errorf("%d tries in %v, want 3 in 17s", server.attempts, took)
 		}
 	})
 }

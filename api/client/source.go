@@ -108,6 +108,9 @@ func (u *upload) Read(p []byte) (int, error) {
 		return 0, errUploadClosed
 	}
 	u.started.Store(true)
+	if u.closed.Load() { // rewind may have missed started, so the data belongs to the next attempt
+		return 0, errUploadClosed
+	}
 	if u.err != nil {
 		return 0, u.err
 	}

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // ErrCut indicates that a stream ended before the server reported it complete. The data read so far is incomplete.
@@ -41,8 +42,10 @@ type Stream struct {
 	StreamInfo
 
 	resp      *http.Response
+	closeBody func()
 	upload    *upload
 	watchdog  *watchdog
+	silence   *silence
 	cancel    context.CancelCauseFunc
 	ctx       context.Context //nolint:containedctx // reports why the stream was interrupted
 	ranged    bool
@@ -86,11 +89,21 @@ func (c *Client) DecryptRange(
 	if err != nil {
 		return nil, err
 	}
-	if s.First != first || last != -1 && s.Length > last-first+1 {
+	if !s.hasRange(first, last) {
 		_ = s.Close() // the stream is discarded
-		return nil, fmt.Errorf("client: %w: the returned range differs from the requested range", ErrAnswer)
+		return nil, fmt.Errorf("client: %w: the returned range differs from the requested range; check any proxy in "+
+			"front of the node", ErrAnswer)
 	}
 	return s, nil
+}
+
+// hasRange reports whether the response covers the requested range, as far as the plaintext reaches.
+func (s *Stream) hasRange(first, last int64) bool {
+	gotFirst, gotLast, total, ok := parseContentRange(s.resp.Header.Get("Content-Range"))
+	if !ok || gotFirst != first || last != -1 && gotLast > last {
+		return false
+	}
+	return gotLast == last || gotLast == total-1 || total == -1
 }
 
 // EncryptTo is like EncryptStream, but writes the ciphertext to dst and returns the number of bytes written. On error,
@@ -133,7 +146,7 @@ func (c *Client) stream(
 	op := operation{method: http.MethodPost, endpoint: apiPath("crypto/" + act + "?context=" + url.QueryEscape(contextName)), authenticated: true}
 	// Do not send Expect: 100-continue. A net/http server that rejects such a request mid-body closes the connection
 	// immediately, and the error response may be lost.
-	header := http.Header{"Content-Type": {streamType}, "Accept": {streamType + ", " + ProblemType}}
+	header := http.Header{"Content-Type": {streamType}}
 	if len(associatedData) > 0 {
 		header.Set("X-Associated-Data", base64.StdEncoding.EncodeToString(associatedData))
 	}
@@ -146,49 +159,59 @@ func (c *Client) stream(
 	return c.openStream(ctx, op, header, from)
 }
 
-// openStream sends a repeatable request with retries, until its response begins.
-func (c *Client) openStream(ctx context.Context, op operation, header http.Header, from *source) (*Stream, error) {
-	renewed, extra := false, 0
-	for attempts := 1; ; attempts++ {
-		s, node, err := c.attemptStream(ctx, op, header, from, attempts >= c.retry.Attempts)
-		if err == nil {
+// openStream sends a repeatable request with retries, until its response begins. One idle timeout spans all attempts.
+func (c *Client) openStream(parent context.Context, op operation, header http.Header, from *source) (*Stream, error) {
+	parent, err := c.admit(parent)
+	if err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithCancelCause(parent)
+	w := newWatchdog(c.timeout, func() { cancel(errStalled) })
+	op.mediaType, op.repeatable = streamType, true
+	state := retryState{op: op, attempts: 1}
+
+	for {
+		s, node, failed := c.attemptStream(ctx, op, header, &upload{source: from, watchdog: w}, state.attempts >= c.retry.Attempts)
+		if failed == nil {
+			s.cancel = cancel // also ends the attempt
 			return s, nil
 		}
-		if failed := from.failure(); failed != nil {
-			return nil, fmt.Errorf("client: %w", failed)
-		}
-		if ctx.Err() != nil {
-			return nil, fmt.Errorf("client: %w", context.Cause(ctx))
-		}
-		if !from.rewind() {
-			return nil, err
-		}
-		if !renewed && c.invalidateToken(err) {
-			renewed = true
-			continue
-		}
-		canFailOver := c.failOver(ctx, node, err)
-		if canFailOver && c.hasExtraAttempt(extra) {
-			attempts, extra = attempts-1, extra+1
-		}
-		if err := c.waitForRetry(ctx, err, attempts, true, canFailOver); err != nil {
+
+		if err := c.prepareStreamRetry(ctx, &state, from, node, failed); err != nil {
+			c.recordFailure(w.idleSince(), failed)
+			w.setAwaitingServer(false)
+			cancel(nil)
 			return nil, err
 		}
 	}
 }
 
+// prepareStreamRetry is like prepareRetry, and also rewinds the source.
+func (c *Client) prepareStreamRetry(ctx context.Context, s *retryState, from *source, node *clusterNode, failed error) error {
+	if err := from.failure(); err != nil {
+		return fmt.Errorf("client: %w", err)
+	}
+	if ctx.Err() == nil && !from.rewind() {
+		return failed
+	}
+
+	err := c.prepareRetry(ctx, s, node, failed)
+	if errors.Is(err, errStalled) { // the caller did not cancel, so the attempt's error is the cause
+		return failed
+	}
+	return err
+}
+
 // attemptStream sends the request once and returns when the response headers arrive. See attempt for node and last.
 func (c *Client) attemptStream(
-	parent context.Context, op operation, header http.Header, from *source, last bool,
+	parent context.Context, op operation, header http.Header, up *upload, last bool,
 ) (_ *Stream, node *clusterNode, err error) {
 	ctx, cancel := context.WithCancelCause(parent)
-	w := newWatchdog(c.timeout, func() { cancel(errStalled) })
-	up := &upload{source: from, watchdog: w}
 	defer func() {
 		if err != nil {
 			_ = up.Close()
 			cancel(nil)
-			w.setAwaitingServer(false)
 		}
 	}()
 	token, err := c.accessToken(ctx, op)
@@ -200,14 +223,14 @@ func (c *Client) attemptStream(
 	if err != nil {
 		return nil, nil, err
 	}
-	if req.ContentLength = from.length; op.method == http.MethodGet {
+	if req.ContentLength = up.length; op.method == http.MethodGet {
 		req.Body = http.NoBody
 	}
 	for name, values := range header {
 		req.Header[name] = values
 	}
-	watch := &nodeWatch{client: c, node: node, last: last, abandonSent: from.seeker != nil}
-	resp, err := c.do(req.WithContext(watch.start(ctx, func() { cancel(errUnresponsive) })))
+	watch := &nodeWatch{client: c, node: node, last: last, abandonSent: up.seeker != nil}
+	resp, err := c.doInterruptibly(req.WithContext(watch.start(ctx, func() { cancel(errUnresponsive) })))
 	if err != nil {
 		if errors.Is(context.Cause(ctx), errStalled) {
 			err = errStalled
@@ -216,6 +239,7 @@ func (c *Client) attemptStream(
 	}
 	if watch.stop(ctx, err) {
 		if err == nil {
+			cancel(errUnresponsive)
 			_ = resp.Body.Close() // the response began just as the attempt was canceled
 		}
 		err = &ConnectError{Server: c.server, Sent: watch.sent.Load(), Err: watch.reason}
@@ -224,14 +248,19 @@ func (c *Client) attemptStream(
 		return nil, node, err
 	}
 	s := &Stream{
-		StreamInfo: parseStreamInfo(resp), resp: resp, upload: up, watchdog: w, cancel: cancel, ctx: ctx,
+		StreamInfo: parseStreamInfo(resp), resp: resp, upload: up, watchdog: up.watchdog, silence: c.silence, ctx: ctx,
 		ranged: header.Get("Range") != "",
 	}
+	s.closeBody = sync.OnceFunc(func() { _ = resp.Body.Close() }) // close errors do not affect the result
+	if resp.ProtoMajor == 2 {
+		context.AfterFunc(ctx, s.closeBody) // net/http does not notice a cancellation while it reads the source
+	}
 	if err := c.checkStream(s, resp); err != nil {
-		_ = resp.Body.Close() // the error is already known
+		cancel(nil) // first, or closing could wait for the source
+		s.closeBody()
 		return nil, node, withRejectedCredential(err, req)
 	}
-	w.setAwaitingServer(false)
+	up.watchdog.setAwaitingServer(false)
 	c.warnings.add(s.Warnings)
 	return s, node, nil
 }
@@ -254,7 +283,7 @@ func (c *Client) checkStream(s *Stream, resp *http.Response) error {
 	case resp.StatusCode != want:
 		return fmt.Errorf("client: %w: got status %d, expected %d", ErrAnswer, resp.StatusCode, want)
 	}
-	return nil
+	return checkEncoding(resp)
 }
 
 func parseStreamInfo(resp *http.Response) StreamInfo {
@@ -307,6 +336,7 @@ func (s *Stream) Read(p []byte) (int, error) {
 	s.watchdog.setAwaitingServer(false)
 	s.bytesRead += int64(n)
 	if err == nil {
+		s.silence.end()
 		return n, nil
 	}
 	if errors.Is(err, io.EOF) {
@@ -331,7 +361,7 @@ func (s *Stream) checkComplete() error {
 	case status != "":
 		return fmt.Errorf("the server reported status %q", sanitize(status))
 	case !s.ranged || s.Length < 0:
-		return errors.New("the server did not confirm that the stream is complete")
+		return errors.New("the server did not confirm that the stream is complete; a proxy must pass on HTTP trailers")
 	}
 	if !s.ranged && !s.upload.fullySent() {
 		return errors.New("the server ended the response before the whole input was sent")
@@ -375,7 +405,7 @@ func (s *Stream) Close() error {
 
 func (s *Stream) release() {
 	_ = s.upload.Close()
-	_ = s.resp.Body.Close() // the outcome is already determined
-	s.cancel(nil)
+	s.cancel(nil) // first, or closing could wait for the source
+	s.closeBody()
 	s.watchdog.setAwaitingServer(false)
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,10 +37,10 @@ type TokenFile struct {
 	path   string
 	now    func() time.Time
 
-	// duringRefresh is the previous access token while a call holds mu to refresh it, so that other calls need not wait.
-	duringRefresh atomic.Pointer[expiringToken]
+	// current lets calls use the access token without the lock, which a refresh holds for a whole request.
+	current atomic.Pointer[expiringToken]
 
-	mu       sync.Mutex
+	locked   chan struct{} // a mutex for the fields below; see lock
 	scrubbed bool
 	app      *credentials.App // the last valid content; nil before the first read
 	nextRead time.Time
@@ -55,7 +54,12 @@ type TokenFile struct {
 
 type expiringToken struct {
 	token  string
-	expiry time.Time
+	expiry time.Time // zero if the client does not replace the token
+	review time.Time // when the file must be read or refreshed; zero during a refresh
+}
+
+func (t *expiringToken) usableAt(now time.Time) bool {
+	return t != nil && (t.expiry.IsZero() || now.Before(t.expiry)) && (t.review.IsZero() || now.Before(t.review))
 }
 
 // NewTokenFile returns a TokenFile for path without reading it. c sends the refresh requests; its TokenSource is not
@@ -65,25 +69,48 @@ func NewTokenFile(c *Client, path string) (*TokenFile, error) {
 		return nil, errors.New("client: a TokenFile requires a Client and a path")
 	}
 	warn := func(warning string) { slog.Warn("credential file contained setup secrets", "detail", warning) }
-	return &TokenFile{Warn: warn, client: c, path: path, now: time.Now}, nil
+	return &TokenFile{Warn: warn, client: c, path: path, now: time.Now, locked: make(chan struct{}, 1)}, nil
 }
+
+// lock waits for the lock, unless ctx is canceled.
+func (f *TokenFile) lock(ctx context.Context) error {
+	select {
+	case f.locked <- struct{}{}:
+		return nil
+	default:
+	}
+
+	select {
+	case f.locked <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("client: error waiting for a new access token: %w", context.Cause(ctx))
+	}
+}
+
+func (f *TokenFile) unlock() { <-f.locked }
 
 // Preload supplies content that the caller has already read from the file. This is necessary if the file is a pipe,
 // which can be read only once.
 func (f *TokenFile) Preload(app *credentials.App) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.locked <- struct{}{}
+	defer f.unlock()
+
+	f.current.Store(nil)
 	f.use(app)
 }
 
 // Token returns a valid access token, signing or refreshing it if necessary.
 func (f *TokenFile) Token(ctx context.Context) (string, error) {
-	if previous := f.duringRefresh.Load(); previous != nil && f.now().Before(previous.expiry) {
-		return previous.token, nil
+	if current := f.current.Load(); current.usableAt(f.now()) {
+		return current.token, nil
 	}
 
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	if err := f.lock(ctx); err != nil {
+		return "", err
+	}
+	defer f.unlock()
+
 	now := f.now()
 	if f.app == nil || !f.refreshes() && !now.Before(f.nextRead) {
 		if err := f.read(); err != nil && f.app == nil {
@@ -111,7 +138,20 @@ func (f *TokenFile) Token(ctx context.Context) (string, error) {
 		// Round(0) selects the wall clock, because the monotonic clock stops while the host is suspended.
 		f.access, f.expiry = token, now.Add(credentials.TokenReuse).Round(0)
 	}
+	f.publish()
 	return f.access, nil
+}
+
+// publish lets calls use the access token until Token has something to do.
+func (f *TokenFile) publish() {
+	current := &expiringToken{token: f.access, review: f.nextRead}
+	switch {
+	case f.refreshes():
+		current.review = f.expiry.Add(-refreshMargin)
+	case f.app.ClientKey != nil:
+		current.expiry = f.expiry
+	}
+	f.current.Store(current)
 }
 
 // refreshes reports whether the credential is a refresh token.
@@ -122,12 +162,17 @@ func (f *TokenFile) mustRefresh(now time.Time) bool {
 }
 
 // invalidate handles a 401 response, and reports whether the next call to Token may return a different token.
-func (f *TokenFile) invalidate(rejection *Error) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (f *TokenFile) invalidate(ctx context.Context, rejection *Error) bool {
+	if f.lock(ctx) != nil {
+		return false
+	}
+	defer f.unlock()
+
 	if f.app == nil || credentialDigest("Bearer "+f.access) != rejection.credential {
 		return true // another call has already replaced the token
 	}
+
+	f.current.Store(nil)
 	rejected := f.access
 	if f.refreshes() {
 		f.rejected, f.access, f.expiry = rejected, "", time.Time{}
@@ -147,8 +192,10 @@ func (f *TokenFile) invalidate(rejection *Error) bool {
 // renewWhileInUse calls renew. As long as the previous access token is valid, other calls use it meanwhile, and this call
 // keeps half of its time for its own request.
 func (f *TokenFile) renewWhileInUse(ctx context.Context) error {
-	f.duringRefresh.Store(&expiringToken{f.access, f.expiry})
-	defer f.duringRefresh.Store(nil)
+	if f.now().Before(f.expiry) {
+		f.current.Store(&expiringToken{token: f.access, expiry: f.expiry})
+	}
+	defer f.current.Store(nil)
 
 	deadline, limited := ctx.Deadline()
 	half := time.Until(deadline) / 2

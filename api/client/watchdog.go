@@ -16,14 +16,15 @@ type watchdog struct {
 
 	mu             sync.Mutex
 	timer          *time.Timer
-	awaitingServer bool // the caller is blocked on the server
-	readingSource  bool // the source is being read
+	awaitingServer bool      // the caller is blocked on the server
+	readingSource  bool      // the source is being read
+	changed        time.Time // when either was last set
 }
 
 // newWatchdog returns a watchdog that calls the "expired" callback at most once. Its initial state is waiting for the
 // server.
 func newWatchdog(timeout time.Duration, expired func()) *watchdog {
-	w := &watchdog{timeout: timeout, awaitingServer: true}
+	w := &watchdog{timeout: timeout, awaitingServer: true, changed: time.Now()}
 	w.timer = time.AfterFunc(timeout, expired)
 	return w
 }
@@ -44,7 +45,19 @@ func (w *watchdog) setReadingSource(yes bool) {
 	w.update()
 }
 
+// idleSince returns when the current wait for the server began.
+func (w *watchdog) idleSince() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if w.readingSource {
+		return time.Now()
+	}
+	return w.changed
+}
+
 func (w *watchdog) update() {
+	w.changed = time.Now()
 	if w.awaitingServer && !w.readingSource {
 		w.timer.Reset(w.timeout)
 	} else {

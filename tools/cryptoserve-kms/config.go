@@ -149,10 +149,13 @@ func (c *config) openKey(ctx context.Context) (*remoteKey, error) {
 	case settings.Server == "":
 		return nil, errors.New("no server is set; set servers in the configuration file, or pass --server")
 	}
+
+	const attempts = 10
 	app, err := sdk.Open(ctx, sdk.Config{TokenFile: settings.TokenFile, Client: client.Config{
 		Server: settings.Server, CA: settings.CA, CASource: settings.CASource, UserAgent: "cryptoserve-kms/" + version,
 		// The delays add up to about 5 s, which covers a leader election.
-		Timeout: c.NodeTimeout, Retry: client.Retry{Attempts: 10, MaxWait: time.Second},
+		Retry:   client.Retry{Attempts: attempts, MaxWait: time.Second, AttemptTimeout: c.NodeTimeout},
+		Timeout: attempts * (c.NodeTimeout + time.Second),
 	}})
 	if err != nil {
 		return nil, err

@@ -189,9 +189,9 @@ func (s *settings) attemptTimeout() time.Duration { return s.Timeout / 3 }
 func (s *settings) clientConfig() client.Config {
 	return client.Config{
 		Server: strings.Join(s.Servers, ","), Discover: true, CA: s.Roots, CASource: s.CA,
-		UserAgent: "cryptoserve-pkcs11/" + version, Timeout: s.attemptTimeout(), KeygenTimeout: s.KeygenTimeout,
+		UserAgent: "cryptoserve-pkcs11/" + version, Timeout: s.Timeout, KeygenTimeout: s.KeygenTimeout,
 		// The delays add up to at least 4 s. A node that awaits an election asks for 1 s each time.
-		Retry: client.Retry{Attempts: 12, MaxWait: time.Second},
+		Retry: client.Retry{Attempts: 12, MaxWait: time.Second, AttemptTimeout: s.attemptTimeout()},
 	}
 }
 
