@@ -94,12 +94,25 @@ func (x *exchange) uploadUnfinished() bool {
 	return x.transfer == nil || !x.transfer.body.EOF()
 }
 
+// isDownload reports whether clients pass the response on undecoded, so that a proxy must not re-encode it.
+func (x *exchange) isDownload() bool {
+	if len(x.contentType) == 0 {
+		return false
+	}
+
+	media := x.contentType[0]
+	return media == octetStream || media == ndjson[0] || media == textPlain[0]
+}
+
 // setCommonHeaders sets the headers that every response has. id is a caller-allocated one-element slice that becomes
 // the value of the X-Request-Id header.
 func (x *exchange) setCommonHeaders(header http.Header, id []string) {
 	header["Content-Type"] = x.contentType
 	header["Cache-Control"] = conn.NoStore
 	header["X-Content-Type-Options"] = conn.NoSniff
+	if x.isDownload() {
+		header["Cache-Control"] = conn.NoTransform
+	}
 
 	id[0] = x.call.RequestID
 	header["X-Request-Id"] = id

@@ -149,7 +149,7 @@ func (f *fixture) checkStreamHeaders(t *testing.T, a response) {
 	t.Helper()
 	for name, want := range map[string]string{
 		"Content-Type": octetStream, "X-Key-Id": f.keyID, "X-Algorithm": "AES-256-GCM", "X-Format": "4",
-		"Cache-Control":          "no-store",
+		"Cache-Control":          "no-store, no-transform",
 		"X-Content-Type-Options": "nosniff", "Audit-Receipt": "", "Content-Length": "", "X-Stream-Status": "",
 	} {
 		if got := a.Header.Get(name); got != want {

@@ -9,5 +9,6 @@ var (
 	ProblemJSON     = []string{"application/problem+json"}
 	ApplicationYAML = []string{"application/yaml"} // RFC 9512
 	NoStore         = []string{"no-store"}
+	NoTransform     = []string{"no-store, no-transform"}
 	NoSniff         = []string{"nosniff"}
 )
