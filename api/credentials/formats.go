@@ -164,7 +164,8 @@ func Encode(w io.Writer, content any) error {
 // Save atomically replaces path with a Session, an App or a Document. The file has mode 0600.
 func Save(path string, content any) error { return save(path, content, nil) }
 
-// save is like Save, but copies the file owner and mode from the given FileInfo if it is not nil.
+// save is like Save, but copies the file owner and mode from the given FileInfo if it is not nil. Only the
+// owner and the group keep their access.
 func save(path string, content any, like fs.FileInfo) error {
 	file, err := atomicfile.New(path, atomicfile.Options{})
 	if err != nil {
@@ -176,6 +177,11 @@ func save(path string, content any, like fs.FileInfo) error {
 	}
 	if like != nil {
 		if err := file.CopyOwnerAndMode(like); err != nil {
+			return err
+		}
+
+		const world = 0o007
+		if err := file.Temp().Chmod(like.Mode().Perm() &^ world); err != nil {
 			return err
 		}
 	}

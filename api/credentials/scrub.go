@@ -97,7 +97,7 @@ func (d Document) stripCA() (former string) {
 }
 
 // rewrite locks a credential file, removes everything except certificates from its "ca" field, and saves the file with
-// the same owner and mode.
+// the same owner and group.
 func rewrite(ctx context.Context, path string) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {

@@ -43,6 +43,7 @@ func TestScrubCredentials(t *testing.T) {
 		rewritten     bool
 	}{
 		"setup record": {recordHead + ca + recordTail, "custodian ceremony", 0o640, true},
+		"public":       {recordHead + ca, "custodian ceremony", 0o644, true},
 		"shares only":  {ca + recordTail, "custodian ceremony", 0o600, true},
 		"private key":  {privateKey + ca, "disclosed private key", 0o600, true},
 		"comment":      {"# our CA\n" + ca, "", 0o600, true},
@@ -74,7 +75,7 @@ func TestScrubCredentials(t *testing.T) {
 				!c.rewritten && string(after) != string(before) {
 				t.Errorf("the file holds\n%s", after)
 			}
-			if info, err := os.Stat(path); err != nil || info.Mode().Perm() != c.mode {
+			if info, err := os.Stat(path); err != nil || info.Mode().Perm() != c.mode&^0o007 {
 				t.Errorf("the mode changed: %v, %v", info, err)
 			}
 		})
