@@ -34,8 +34,9 @@ type laneKey struct {
 // immediately, as a single request, if its lane has a free slot. Otherwise it joins a batch, which is sent when a slot
 // becomes free. No call waits for a timer.
 type coalescer struct {
-	send func(context.Context, laneKey, []Item) ([]Result, error) // sends one batch request
-	now  func() time.Time
+	send    func(context.Context, laneKey, []Item) ([]Result, error) // sends one batch request
+	now     func() time.Time
+	timeout time.Duration // limits a queued call, including its wait for a slot
 
 	mu    sync.Mutex
 	lanes map[laneKey]*lane // only lanes with a request in flight
@@ -54,6 +55,7 @@ type lane struct {
 // the lock once done is closed.
 type batch struct {
 	calls    []*queuedCall
+	created  time.Time          // when its first call was made
 	bytes    int                // encoded size of the calls
 	waiting  int                // callers that have not left yet
 	cancel   context.CancelFunc // aborts the request; nil until the batch has a slot
@@ -77,7 +79,7 @@ func newCoalescer(a *App) *coalescer {
 		}
 		return a.encryptItems(ctx, key.context, key.usage, key.algorithm, items)
 	}
-	return &coalescer{send: send, now: a.now, lanes: map[laneKey]*lane{}}
+	return &coalescer{send: send, now: a.now, timeout: a.client.Timeout(), lanes: map[laneKey]*lane{}}
 }
 
 // do performs one call, either in a batch or by calling single, which sends the call as a request of its own. A nil
@@ -104,7 +106,8 @@ func (c *coalescer) do(ctx context.Context, key laneKey, item Item, single func(
 		defer release()
 		return single(client.OnBackoff(ctx, release))
 	}
-	b, call := l.enqueue(item)
+	began := time.Now()
+	b, call := l.enqueue(item, began)
 	if len(l.queue) > 1 && l.inFlight < laneRequests { // the oldest batch is full
 		c.start(l)
 	}
@@ -119,20 +122,22 @@ func (c *coalescer) do(ctx context.Context, key laneKey, item Item, single func(
 	}
 	if b.failed {
 		// The cause may be the batch's size or another call in it. Only a request of its own tells how this call fares.
+		ctx, cancel := context.WithDeadline(ctx, began.Add(c.timeout))
+		defer cancel()
 		return single(ctx)
 	}
 	return call.result
 }
 
 // enqueue adds a copy of item to the lane's last batch, or to a new batch if that one is full.
-func (l *lane) enqueue(item Item) (*batch, *queuedCall) {
+func (l *lane) enqueue(item Item, now time.Time) (*batch, *queuedCall) {
 	size := item.encodedLen()
 	var b *batch
 	if len(l.queue) > 0 {
 		b = l.queue[len(l.queue)-1]
 	}
 	if b == nil || len(b.calls) == maxBatchItems || b.bytes+size > batchBytes {
-		b = &batch{done: make(chan struct{})}
+		b = &batch{created: now, done: make(chan struct{})}
 		l.queue = append(l.queue, b)
 	}
 	call := &queuedCall{item: Item{AssociatedData: slices.Clone(item.AssociatedData)}}
@@ -190,7 +195,7 @@ func (c *coalescer) start(l *lane) {
 		l.large++
 	}
 	// The request belongs to no single caller, so it inherits no caller's deadline or context values.
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithDeadline(context.Background(), b.created.Add(c.timeout))
 	b.cancel = cancel
 	go func() {
 		defer cancel()

@@ -12,6 +12,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/credentials"
+	"cryptoserve/api/sdk/internal/testguard"
 )
 
 const defaultEnvironment = "development"
@@ -77,6 +78,22 @@ func (c *Config) connect(ctx context.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !c.inheritsServer(settings) {
+		return c.connectWith(ctx, settings)
+	}
+
+	if err := testguard.CheckInherited(); err != nil {
+		return nil, err
+	}
+	app, err := c.connectWith(ctx, settings)
+	if err == nil {
+		testguard.AddInherited()
+	}
+	return app, err
+}
+
+// connectWith completes the resolved settings from the saved credentials, and authenticates.
+func (c *Config) connectWith(ctx context.Context, settings credentials.Settings) (*client.Client, error) {
 	named := settings.HasCredential() || c.Client.Token != nil
 	if !named && c.Name == "" {
 		return nil, errors.New("Config.Name, Config.TokenFile, CRYPTOSERVE_TOKEN_FILE or CRYPTOSERVE_TOKEN is required")

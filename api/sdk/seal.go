@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"sync"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -36,38 +36,97 @@ type keySlot struct {
 	key    atomic.Pointer[messageKey]
 	reused atomic.Bool // see keySlots.evict
 
-	mu          sync.Mutex // held while requesting a key
-	messages    int        // number of messages to request the next key for
-	deniedUntil time.Time  // no key is requested before this time
+	deniedUntil atomic.Pointer[time.Time] // no key is requested before this time
+	fetch       atomic.Pointer[keyFetch]  // the request in flight, or nil
+	messages    int                       // number of messages to request the next key for; owned by that request
+}
+
+// keyFetch is a request for a key, which other calls wait for.
+type keyFetch struct {
+	done chan struct{}
+	err  error // set before done is closed, if the waiting calls would fail in the same way
 }
 
 // keyRequest requests a message key from a node. With IfAvailable, a node that cannot issue the key responds with
 // status 204, which yields a zero response, instead of auditing a denial.
-type keyRequest func(messages int) (wire.MessageKeyResponse, error)
+type keyRequest func(ctx context.Context, messages int) (wire.MessageKeyResponse, error)
 
 // acquire returns a message key that can process at least one more message. If necessary, it requests a new key through
 // the "ask" callback. It returns nil if no key is available, and the caller must then send the message to a node.
-func (l *keySlot) acquire(clock func() time.Time, ask keyRequest) (*messageKey, error) {
-	if key := l.key.Load(); key.tryUse(clock()) {
+func (a *App) acquire(ctx context.Context, l *keySlot, ask keyRequest) (*messageKey, error) {
+	if key, settled := l.cached(a.now()); settled {
 		return key, nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	before, now := l.key.Load(), clock()
-	switch {
-	case before.tryUse(now): // another goroutine fetched a key
-		return before, nil
-	case now.Before(l.deniedUntil):
-		return nil, nil // fall back to the server
-	case before != nil && now.Before(before.expires):
+
+	// Waiting for another call's request counts toward the timeout.
+	limited, cancel := context.WithTimeout(ctx, a.client.Timeout())
+	defer cancel()
+
+	for ; ; ctx = limited {
+		fetch := l.fetch.Load()
+		if fetch == nil {
+			fetch = &keyFetch{done: make(chan struct{})}
+			if l.fetch.CompareAndSwap(nil, fetch) {
+				return l.lead(ctx, fetch, a.now, ask)
+			}
+			continue
+		}
+
+		select {
+		case <-fetch.done:
+		case <-limited.Done():
+			return nil, withHint(fmt.Errorf("sdk: %w", context.Cause(limited)))
+		}
+
+		if key, settled := l.cached(a.now()); settled {
+			return key, nil
+		}
+		if fetch.err != nil {
+			return nil, fetch.err
+		}
+	}
+}
+
+// cached returns the current key if it can process another message. settled is false if a key must be requested.
+func (l *keySlot) cached(now time.Time) (_ *messageKey, settled bool) {
+	if key := l.key.Load(); key.tryUse(now) {
+		return key, true
+	}
+
+	deniedUntil := l.deniedUntil.Load()
+	return nil, deniedUntil != nil && now.Before(*deniedUntil)
+}
+
+// lead performs a fetch and wakes the calls that wait for it.
+func (l *keySlot) lead(ctx context.Context, fetch *keyFetch, clock func() time.Time, ask keyRequest) (*messageKey, error) {
+	defer close(fetch.done)
+	defer l.fetch.Store(nil)
+
+	key, err := l.request(ctx, clock, ask)
+	_, unreachable := errors.AsType[*ConnectError](err)
+	problem, responded := errors.AsType[*Error](err)
+	if ctx.Err() == nil && (unreachable || responded && problem.Retryable) {
+		fetch.err = err
+	}
+	return key, err
+}
+
+// request asks for a new key, unless another call has just done so.
+func (l *keySlot) request(ctx context.Context, clock func() time.Time, ask keyRequest) (*messageKey, error) {
+	now := clock()
+	if key, settled := l.cached(now); settled {
+		return key, nil
+	}
+
+	if before := l.key.Load(); before != nil && now.Before(before.expires) {
 		l.messages = min(2*l.messages, maxMessages)
 	}
-	resp, err := ask(l.messages)
+	resp, err := ask(ctx, l.messages)
 	if err == nil && resp.Messages == 0 ||
 		errors.Is(err, client.ErrForbidden) || errors.Is(err, client.ErrAlgorithmDisallowed) || errors.Is(err, client.ErrNotFound) {
 		// The node issued no message key, but that is not an error: the caller falls back to sending the message to a
 		// node. If the application may not use the context at all, that request fails with the proper error.
-		l.deniedUntil = now.Add(deniedBackoff)
+		l.deniedUntil.Store(new(now.Add(deniedBackoff)))
 		return nil, nil // fall back to the server
 	}
 	if err != nil {
@@ -89,6 +148,7 @@ func (l *keySlot) acquire(clock func() time.Time, ask keyRequest) (*messageKey, 
 
 // Seal is like Encrypt, but optimized for many small messages. If the context allows it, Seal encrypts locally with a
 // short-lived key issued by a node; otherwise it calls Encrypt. Decrypt accepts the ciphertext in both cases.
+// A plaintext over 16 MiB becomes a stream, which every method that takes a ciphertext accepts too.
 func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, with ...Option) ([]byte, error) {
 	o := applyOptions(with)
 	if o.usage != "" || o.algorithm != "" {
@@ -99,7 +159,7 @@ func (a *App) Seal(ctx context.Context, contextName string, plaintext []byte, wi
 		return r.Data, r.Err
 	}
 	l, _ := a.keys.seal.slot(contextName)
-	key, err := l.acquire(a.now, func(messages int) (wire.MessageKeyResponse, error) {
+	key, err := a.acquire(ctx, l, func(ctx context.Context, messages int) (wire.MessageKeyResponse, error) {
 		return a.client.MessageKey(ctx, wire.MessageKeyRequest{
 			Context: contextName, Messages: messages, IfAvailable: true,
 		})
@@ -128,7 +188,7 @@ func (a *App) Open(ctx context.Context, contextName string, ciphertext []byte, w
 	if !known {
 		return a.decrypt(ctx, contextName, ciphertext, o)
 	}
-	key, err := l.acquire(a.now, func(messages int) (wire.MessageKeyResponse, error) {
+	key, err := a.acquire(ctx, l, func(ctx context.Context, messages int) (wire.MessageKeyResponse, error) {
 		head, _, ok := splitFrame(ciphertext)
 		if !ok {
 			return wire.MessageKeyResponse{}, client.ErrForbidden // this ciphertext cannot be decrypted locally

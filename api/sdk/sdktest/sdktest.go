@@ -3,6 +3,9 @@
 //	node := sdktest.New(t, sdktest.Config{Manifest: "tenant.yaml"})
 //	ciphertext, err := node.App.EncryptText(t.Context(), "orders", "hello")
 //
+// While a node runs, sdk.Open rejects a server that comes from the environment or the saved credentials with which the
+// process started, so that a test cannot reach a real cluster by accident. After such an Open, no node starts.
+//
 // It needs the cryptoserved binary and SoftHSM2, which the server's package installs.
 package sdktest
 
@@ -25,6 +28,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/sdk"
+	"cryptoserve/api/sdk/internal/testguard"
 )
 
 // Config configures a node. The zero value gives one with only the built-in contexts.
@@ -74,8 +78,14 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	rand.Read(secret)
 	node := &Node{Token: "cs_token_" + base64.RawURLEncoding.EncodeToString(secret)}
 
-	output, err := node.launch(cfg)
+	unguard, err := testguard.AddNode()
 	if err != nil {
+		return nil, fmt.Errorf("sdktest: %w", err)
+	}
+
+	output, err := node.launch(cfg, unguard)
+	if err != nil {
+		unguard()
 		return nil, fmt.Errorf("sdktest: %w", err)
 	}
 
@@ -97,8 +107,8 @@ func (n *Node) Close() error { return n.stop() }
 // test process is killed.
 const supervise = `exec 3<&0; { read -r _ <&3; kill $$; } >/dev/null 2>&1 & exec "$@" </dev/null 3<&-`
 
-// launch starts the process and returns its standard output.
-func (n *Node) launch(cfg Config) (io.Reader, error) {
+// launch starts the process and returns its standard output. Close calls stopped.
+func (n *Node) launch(cfg Config, stopped func()) (io.Reader, error) {
 	binary, err := exec.LookPath(cmp.Or(cfg.Binary, "cryptoserved"))
 	if err != nil {
 		return nil, fmt.Errorf("%w; install the package cryptoserve, or set Config.Binary", err)
@@ -123,6 +133,8 @@ func (n *Node) launch(cfg Config) (io.Reader, error) {
 	}
 
 	n.stop = sync.OnceValue(func() error {
+		defer stopped()
+
 		if err := cmp.Or(lifeline.Close(), cmd.Wait()); err != nil {
 			return fmt.Errorf("sdktest: the node failed: %w\n%s", err, &log)
 		}
