@@ -151,7 +151,7 @@ test-race-all: deps netdeps opensc ## Run all tests with the race detector, incl
 
 # With TEST_DEFERRED, as in CI, test-deferred runs the replay test.
 verify-compat: deps netdeps $(if $(TEST_QUICK),,opensc) ## Check compatibility with released versions: API, SDKs, CLI, stored data, rolling upgrade; needs root
-	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,sqlalchemy:python3-sqlalchemy}
+	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,urllib3:python3-urllib3,sqlalchemy:python3-sqlalchemy}
 	@$(GOVARS) $(GO) run -trimpath ./tools/dev/compat/cmd/compat
 	$(if $(TEST_DEFERRED),,$(TEST) ./cluster/state/replaytest)
 
@@ -234,7 +234,7 @@ test-vm: vm ## Install, join and upgrade virtual appliances in QEMU, and save sc
 PICTURES ?= dist/pictures
 
 test-browser: deps ## Test the quick start and the console in a browser, and save screenshots in PICTURES (dist/pictures)
-	@tools/package/deps.sh chromium curl jq /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx} \
+	@tools/package/deps.sh chromium curl jq /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,urllib3:python3-urllib3} \
 		/usr/lib/python3/dist-packages/wheel:python3-wheel /usr/share/python-wheels:python3-venv
 	$(TEST) -count=1 -tags e2e ./appliance/test/doctest
 	@tools/dev/axe.sh .cache/axe
@@ -385,7 +385,7 @@ bench-scale: bin/bench ## Measure large states, beside the Vault binary VAULT if
 	bin/bench --dir .cache --only scale --scale '$(SCALE)' --vault '$(VAULT)' --slice 1s $(BENCHFLAGS)
 
 bench-cluster: deps netdeps ## Measure failover, revocation, standby overhead, and availability beside Vault; FAULTS selects rows, as in power-loss; needs root, loop devices and micromamba
-	@tools/package/deps.sh mkfs.ext4:e2fsprogs mount openssl /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx}
+	@tools/package/deps.sh mkfs.ext4:e2fsprogs mount openssl /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,urllib3:python3-urllib3}
 	@tools/dev/unpack.sh '$(SERVERS)' haproxy
 	micromamba create --quiet --yes --prefix '$(CURDIR)/.cache/vault' --override-channels --channel conda-forge vault=2.0.1
 	$(if $(FAULTS),,tools/dev/benchmarks.sh cluster)

@@ -14,7 +14,7 @@ tools/package/deps.sh black flake8 mypy py.test-3:python3-pytest "$python:python
 	"$packages"/{cryptography:python3-cryptography,httpx:python3-httpx,pip:python3-pip,pydantic:python3-pydantic} \
 	"$packages"/{setuptools:python3-setuptools,sqlalchemy:python3-sqlalchemy,wheel:python3-wheel,yaml:python3-yaml} \
 	"$packages"/{alembic:python3-alembic,asyncpg:python3-asyncpg,greenlet:python3-greenlet,psycopg2:python3-psycopg2} \
-	"$packages"/{gevent:python3-gevent,gunicorn:python3-gunicorn,pymysql:python3-pymysql} \
+	"$packages"/{gevent:python3-gevent,gunicorn:python3-gunicorn,pymysql:python3-pymysql,urllib3:python3-urllib3} \
 	"$(compgen -G '/usr/lib/postgresql/*/bin/initdb' | tail -n 1 || echo initdb):postgresql"
 
 # Only a full run rewrites columns in PostgreSQL and MariaDB; see tests/databases.py.
@@ -69,7 +69,7 @@ conda_tests() {
 		return
 	fi
 	micromamba create --quiet --yes --prefix "$work/conda" --override-channels --channel conda-forge \
-		python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx pip pytest pyyaml alembic greenlet psycopg pymysql gevent gunicorn
+		python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx urllib3 pip pytest pyyaml alembic greenlet psycopg pymysql gevent gunicorn
 	"$work/conda/bin/python" -m pip install --quiet --no-index --no-deps --root-user-action ignore "$work"/*.whl
 	TMPDIR=$scratch "$work/conda/bin/python" -m pytest -p no:cacheprovider "$@"
 }

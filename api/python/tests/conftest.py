@@ -29,7 +29,7 @@ SHARING = {
     "test_sql_guard",
 }
 
-pytest_plugins = ["tests.postgres", "tests.databases"]
+pytest_plugins = ["tests.postgres", "tests.databases", "tests.fake_node"]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

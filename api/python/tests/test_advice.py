@@ -133,7 +133,7 @@ def test_network(failure: Failure, monkeypatch: pytest.MonkeyPatch) -> None:
         assert "nothing accepts connections" in str(failure(server))
 
         monkeypatch.setenv("HTTPS_PROXY", f"http://127.0.0.1:{server.getsockname()[1]}")
-        assert "check HTTPS_PROXY" in str(failure(server))
+        assert "check HTTPS_PROXY" in str(failure(server, host="node.invalid"))
         monkeypatch.delenv("HTTPS_PROXY")
 
         server.listen()

@@ -90,7 +90,7 @@ def test_shared_precedence(case: Dict[str, Any], tmp_path: Path, home: Path, mon
     for variable, value in case["env"].items():
         monkeypatch.setenv(variable, value)
     places: List[files.Place] = []
-    monkeypatch.setattr(run, "trust", lambda place, _: places.append(place))
+    monkeypatch.setattr(run, "Trust", lambda place, _: places.append(place))
     options = {name.replace("server", "server_url"): value for name, value in case.get("options", {}).items()}
     if "error" in case:
         with pytest.raises(CryptoServeError, match=case["error"]):

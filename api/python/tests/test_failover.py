@@ -6,13 +6,22 @@ import multiprocessing
 import pickle
 import socket
 import threading
+import time
 import types
 from concurrent.futures import wait
 from typing import Any, Dict, Iterator, List, Optional, Type
 
 import pytest
 
-from cryptoserve_appliance import AsyncCryptoServe, ConnectionFailed, CryptoServe, CryptoServeError, nodes, run
+from cryptoserve_appliance import (
+    AsyncCryptoServe,
+    ConnectionFailed,
+    CryptoServe,
+    CryptoServeError,
+    advice,
+    nodes,
+    watch,
+)
 from cryptoserve_appliance.protocol import Answer, Exchange
 
 from .conftest import Node
@@ -35,14 +44,21 @@ def frozen(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 def timeouts(monkeypatch: pytest.MonkeyPatch) -> List[str]:
     """The nodes at which a request, other than a probe, ran into a transport timeout."""
     found: List[str] = []
-    convert = run._Runner._failure
+    check = watch.Watch.check
 
-    def record(runner: Any, error: Exception, node: str) -> ConnectionFailed:
-        failure = convert(runner, error, node)
-        found.extend([node] * failure.timed_out)
+    def record(self: watch.Watch) -> float:
+        found.extend([self.todo.node] * (time.monotonic() >= self.todo.deadline))
+        return check(self)
+
+    def convert(error: Exception, node: str, *args: Any, **options: Any) -> ConnectionFailed:
+        failure = original(error, node, *args, **options)
+        is_probe = threading.current_thread().name == "cryptoserve"
+        found.extend([node] * (failure.timed_out and not is_probe))
         return failure
 
-    monkeypatch.setattr(run._Runner, "_failure", record)
+    original = advice.failure
+    monkeypatch.setattr(advice, "failure", convert)
+    monkeypatch.setattr(watch.Watch, "check", record)
     return found
 
 
@@ -79,46 +95,6 @@ def test_fork_during_probe(crypto: CryptoServe, node: Node, frozen: str, monkeyp
     child.join(60)
     child.kill()
     assert child.exitcode == 0
-
-
-def test_slow_node_is_not_abandoned(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A request is not repeated while its node responds to liveness probes."""
-    monkeypatch.setattr(nodes, "SLOW", 0.001)
-    both, probes, sent = saved(crypto, [A, B]), threading.Semaphore(0), []
-
-    def alive(*_: object) -> int:
-        probes.release()
-        return 200
-
-    def send(todo: Exchange) -> Answer:
-        sent.append(todo.node)
-        assert probes.acquire(timeout=60) and probes.acquire(timeout=60)
-        return Answer(200, {}, b'{"ciphertext": ""}')
-
-    both._protocol.nodes.probed, both._protocol.nodes._get = True, alive
-    monkeypatch.setattr(both._runner, "_send", send)
-    both.encrypt(b"hello", "user-pii")
-    assert sent == [A]
-
-
-def test_stalled_node_is_abandoned(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A pending request leaves a node that still responds to probes, but has stopped serving."""
-    monkeypatch.setattr(nodes, "SLOW", 0.001)
-    both = saved(crypto, [A, B])
-    moved = threading.Event()
-
-    def send(todo: Exchange) -> Answer:
-        if todo.node == B:
-            moved.set()
-        assert moved.wait(60)
-        return Answer(200, {}, b'{"ciphertext": ""}')
-
-    both._protocol.nodes.probed = True
-    both._protocol.nodes._get = lambda node, path, timeout: 503 if node + path == A + nodes.READY else 200
-    monkeypatch.setattr(both._runner, "_send", send)
-
-    both.encrypt(b"hello", "user-pii")
-    assert both._protocol.nodes.pick() == B
 
 
 def test_new_calls_avoid_a_node_with_overdue_calls(monkeypatch: pytest.MonkeyPatch) -> None:

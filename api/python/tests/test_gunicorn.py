@@ -42,7 +42,7 @@ def gunicorn(options: List[str]) -> Iterator[int]:
 def test_concurrent_requests(
     node: Node, home: Path, monkeypatch: pytest.MonkeyPatch, worker: str, concurrent: int, loading: List[str]
 ) -> None:
-    # A second address enables the probes and the threads that watch requests.
+    # A second address enables the probes.
     monkeypatch.setenv("CRYPTOSERVE_SERVER", f"{node.url},{node.url.replace('127.0.0.1', 'localhost')}")
     monkeypatch.setenv("HOME", str(home))  # newer versions of gunicorn create a control socket there
     with gunicorn([worker, *loading]) as port, contextlib.ExitStack() as stack:

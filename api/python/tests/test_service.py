@@ -4,10 +4,7 @@ import asyncio
 import socket
 import ssl
 from pathlib import Path
-from typing import Any
 
-import httpx
-import pytest
 
 from cryptoserve_appliance import AsyncCryptoServe, CryptoServe
 
@@ -19,20 +16,15 @@ def test_round_trip(signed_in: Path) -> None:
     assert crypto.decrypt(sealed, context="user-pii", associated_data=b"row 7") == b"hello"
 
 
-def test_requests_are_not_delayed(crypto: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nagle's algorithm is off with every supported httpx version, on a socket of the standard class."""
-    sockets = set()
-    original = httpx.Client.send
-
-    def send(*args: Any, **kwargs: Any) -> httpx.Response:
-        response = original(*args, **kwargs)
-        connection = response.extensions["network_stream"].get_extra_info("socket")
-        sockets.add((type(connection), bool(connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY))))
-        return response
-
-    monkeypatch.setattr(httpx.Client, "send", send)
+def test_requests_are_not_delayed(crypto: CryptoServe) -> None:
+    """Nagle's algorithm is off, on a socket of the standard class."""
     crypto.encrypt(b"hello", context="user-pii")
-    assert sockets == {(ssl.SSLSocket, True)}
+    connection = crypto._runner._transport.idle.get().take(crypto._protocol.nodes.pick())
+    assert connection
+
+    with connection.line._socket as sock:
+        assert type(sock) is ssl.SSLSocket
+        assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
 
 
 def test_round_trip_awaited(signed_in: Path) -> None:

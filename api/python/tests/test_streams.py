@@ -92,7 +92,7 @@ def test_sent_again(monkeypatch: pytest.MonkeyPatch) -> None:
         # The error response arrives only for a request without a body.
         return Answer(403, {"content-type": "application/problem+json"}, b'{"code": "forbidden"}')
 
-    runner = Blocking(Place(["https://node"]), 1)
+    runner = Blocking(Place(["https://node"]))
     monkeypatch.setattr(runner, "_do", node)
     operations = Operations(Protocol(runner.nodes, Tokens("token")), Keys(0, 0))
     file = io.BytesIO(b"the head, and the rest")

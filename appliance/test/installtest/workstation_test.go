@@ -13,7 +13,7 @@ import (
 var workstation = system{
 	name:      "workstation-1", // increment when the package lists change
 	suite:     "trixie",
-	installed: basePackages + " unzip wine wine64 python3-venv python3-httpx python3-cryptography",
+	installed: basePackages + " unzip wine wine64 python3-venv python3-httpx python3-urllib3 python3-cryptography",
 	cached:    "softhsm2",
 }
 

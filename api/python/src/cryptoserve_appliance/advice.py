@@ -5,13 +5,15 @@ from __future__ import annotations
 import socket
 import ssl
 import time
-from typing import Iterator, Optional
-from urllib.parse import urlsplit
-from urllib.request import getproxies, proxy_bypass
+from typing import TYPE_CHECKING, Iterator, Optional
 
 import httpx
 
-from .errors import CertificateError, ConnectionFailed
+from . import proxies
+from .errors import AnswerError, CertificateError, ConnectionFailed, StreamCutError
+
+if TYPE_CHECKING:
+    from .tls import Trust
 
 # OpenSSL's X509_V_ERR codes.
 NOT_YET_VALID = 9
@@ -27,6 +29,7 @@ TIMEOUT = (
     "or increase the timeout"
 )
 PROXY = "the connection through the proxy failed; check HTTPS_PROXY, or add the server to NO_PROXY"
+ENCODING = "turn off response compression in the proxy between the client and the node"
 VALIDITY = (
     "check the clocks on this host and the node; if both are correct, the certificate must be replaced. To get the "
     "current CA, have an operator run 'cryptoserved cluster ca --config FILE' on the node's host, "
@@ -40,6 +43,28 @@ def causes(error: Optional[BaseException]) -> Iterator[BaseException]:
         yield error
         yield from getattr(error, "exceptions", ())  # anyio groups the errors of a host's addresses
         error = error.__cause__ or error.__context__
+
+
+def failure(error: BaseException, node: str, trust: Trust, sent: bool, timed_out: bool) -> ConnectionFailed:
+    """Converts a transport error to ConnectionFailed or CertificateError."""
+    for cause in causes(error):
+        if isinstance(cause, ssl.SSLCertVerificationError):
+            text = f"cannot verify the certificate of {node} with {trust.source}: {cause.verify_message}"
+            return CertificateError(text, sent=False, hint=for_certificate(cause, trust.for_nodes()))
+
+    what = f"the connection to {node} failed before the response was complete" if sent else f"cannot reach {node}"
+    hint = TIMEOUT if timed_out else for_network(error, node, sent)
+    return ConnectionFailed(f"{what}: {str(error) or type(error).__name__}", sent=sent, hint=hint, timed_out=timed_out)
+
+
+def truncated(error: Exception) -> StreamCutError:
+    """Converts a transport error in the body of a stream."""
+    return StreamCutError(f"the stream was truncated: {str(error) or type(error).__name__}")
+
+
+def undecodable() -> AnswerError:
+    """Returns the error for a response that does not match its Content-Encoding."""
+    return AnswerError("the response cannot be decompressed", hint=ENCODING)
 
 
 def for_certificate(error: ssl.SSLCertVerificationError, trusted: ssl.SSLContext) -> str:
@@ -69,15 +94,13 @@ def _has_only_invalid_cas(trusted: ssl.SSLContext) -> bool:
     return bool(valid) and not any(valid)
 
 
-def for_network(error: Exception, node: str, sent: bool) -> str:
+def for_network(error: BaseException, node: str, sent: bool) -> str:
     """Explains any other failure of a connection to the base URL ``node``."""
-    if isinstance(error, httpx.TimeoutException):
-        return TIMEOUT
-    if isinstance(error, httpx.ProxyError):
+    if isinstance(error, (httpx.ProxyError, proxies.TunnelError)):
         return PROXY
 
     for cause in causes(error):
-        if isinstance(cause, (socket.gaierror, ConnectionRefusedError)) and _uses_proxy(node):
+        if isinstance(cause, (socket.gaierror, ConnectionRefusedError)) and proxies.for_node(node):
             return PROXY
         if isinstance(cause, socket.gaierror):
             return "the hostname cannot be resolved; check the address and this host's DNS settings"
@@ -89,8 +112,3 @@ def for_network(error: Exception, node: str, sent: bool) -> str:
     if sent:
         return "the connection was interrupted; check the node's log, and any proxy in front of it"
     return ConnectionFailed.hint
-
-
-def _uses_proxy(node: str) -> bool:
-    proxies = getproxies()
-    return ("https" in proxies or "all" in proxies) and not proxy_bypass(urlsplit(node).netloc)

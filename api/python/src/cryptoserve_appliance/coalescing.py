@@ -13,6 +13,7 @@ import copy
 import functools
 import os
 import threading
+import time
 from dataclasses import dataclass, field
 from typing import Any, Callable, Dict, List, NamedTuple, Optional, Set, Tuple, Union
 
@@ -44,6 +45,7 @@ class Lane(NamedTuple):
 class _Call:
     """A queued call."""
 
+    protocol: Protocol  # with this call's deadline
     item: Item = field(repr=False)
     wake: Any  # a threading.Event or an asyncio.Future
     outcome: Any = field(default=None, repr=False)  # a result, an error, or None if the caller must send the item alone
@@ -55,8 +57,9 @@ def alone(protocol: Protocol, lane: Lane, item: Item) -> Steps[Any]:
     return protocol.call(SINGLE[lane.operation]({**lane.shared(), **item}))
 
 
-def _together(protocol: Protocol, lane: Lane, batch: List[_Call]) -> Steps[None]:
-    """Sends queued calls in one request and sets their outcomes."""
+def _together(lane: Lane, batch: List[_Call]) -> Steps[None]:
+    """Sends queued calls in one request, with the deadline of the oldest, and sets their outcomes."""
+    protocol = batch[0].protocol
     items = [call.item for call in batch]
     outcomes: List[Any]
     try:
@@ -66,6 +69,9 @@ def _together(protocol: Protocol, lane: Lane, batch: List[_Call]) -> Steps[None]
             outcomes = yield from batches.request(protocol, BATCH[lane.operation], lane.shared(), items, dict)
     except (ConnectionFailed, UnavailableError, AuthenticationError) as error:  # no item can cause these
         outcomes = [copy.copy(error) for _ in batch]  # callers must not share a traceback
+        now = time.monotonic()
+        if now >= protocol.deadline:  # a call that has time left continues alone
+            outcomes = [outcome if now >= call.protocol.deadline else None for call, outcome in zip(batch, outcomes)]
     except CryptoServeError as error:
         # A limit or policy that rejects the batch may still allow some of its calls.
         outcomes = [error] if len(batch) == 1 else []
@@ -108,19 +114,18 @@ def _take(queue: List[_Call]) -> List[_Call]:
 class ThreadCoalescer:
     """Coalesces the calls of threads. The first caller in each batch sends it, so there is no background thread."""
 
-    def __init__(self, protocol: Protocol, run: Callable[[Steps[Any]], Any]) -> None:
-        self._protocol = protocol
+    def __init__(self, run: Callable[[Steps[Any]], Any]) -> None:
         self._run = run
         self._lock = threading.Lock()  # guards _queues and _Call.leads
         self._queues: Dict[Tuple[int, Lane], List[_Call]] = {}  # busy lanes, by process ID
         self._process = os.getpid()
 
-    def submit(self, lane: Lane, item: Item) -> Any:
+    def submit(self, protocol: Protocol, lane: Lane, item: Item) -> Any:
         """Sends an item and returns its result."""
         key = (os.getpid(), lane)
         if self._process != key[0]:  # a thread of the parent process may have held the lock during the fork
             self._lock, self._process = threading.Lock(), key[0]
-        call = _Call(item, threading.Event())
+        call = _Call(protocol, item, threading.Event())
         release = _once(self._advance, key)
         try:
             with self._lock:
@@ -131,7 +136,7 @@ class ThreadCoalescer:
             if not call.leads:
                 call.wake.wait()
             if call.leads:
-                self._run(_holding_lane(_together(self._protocol, lane, call.leads), release))
+                self._run(_holding_lane(_together(lane, call.leads), release))
         finally:  # also after an interrupt, in which case the other calls in this thread's batch are sent alone
             with self._lock:
                 batch, call.leads = call.leads, None
@@ -143,7 +148,7 @@ class ThreadCoalescer:
                     member.wake.set()
         if isinstance(call.outcome, CryptoServeError):
             raise call.outcome
-        return self._run(alone(self._protocol, lane, item)) if call.outcome is None else call.outcome
+        return self._run(alone(protocol, lane, item)) if call.outcome is None else call.outcome
 
     def _advance(self, key: Tuple[int, Lane]) -> None:
         """Wakes the thread that sends the next batch of a lane, or marks the lane as idle."""
@@ -159,13 +164,12 @@ class ThreadCoalescer:
 class TaskCoalescer:
     """Coalesces the calls of asyncio tasks. A separate task sends each batch, so canceling a call cannot abort one."""
 
-    def __init__(self, protocol: Protocol, run: Callable[[Steps[Any]], Any]) -> None:
-        self._protocol = protocol
+    def __init__(self, run: Callable[[Steps[Any]], Any]) -> None:
         self._run = run
         self._queues: Dict[Tuple[asyncio.AbstractEventLoop, Lane], List[_Call]] = {}  # busy lanes
         self._senders: Set[asyncio.Task[None]] = set()  # the event loop holds only weak references to tasks
 
-    async def submit(self, lane: Lane, item: Item) -> Any:
+    async def submit(self, protocol: Protocol, lane: Lane, item: Item) -> Any:
         """Sends an item and returns its result."""
         loop = asyncio.get_running_loop()
         queue = self._queues.get((loop, lane))
@@ -173,15 +177,15 @@ class TaskCoalescer:
             self._queues[loop, lane] = []
             release = _once(self._advance, loop, lane)
             try:
-                return await self._run(_holding_lane(alone(self._protocol, lane, item), release))
+                return await self._run(_holding_lane(alone(protocol, lane, item), release))
             finally:
                 release()
-        call = _Call(item, loop.create_future())
+        call = _Call(protocol, item, loop.create_future())
         queue.append(call)
         await call.wake
         if isinstance(call.outcome, CryptoServeError):
             raise call.outcome
-        return await self._run(alone(self._protocol, lane, item)) if call.outcome is None else call.outcome
+        return await self._run(alone(protocol, lane, item)) if call.outcome is None else call.outcome
 
     def _advance(self, loop: asyncio.AbstractEventLoop, lane: Lane) -> None:
         """Starts sending the next batch of a lane, or marks the lane as idle."""
@@ -202,7 +206,7 @@ class TaskCoalescer:
                     call.wake.set_result(None)
             release()
 
-        sender = loop.create_task(self._run(_holding_lane(_together(self._protocol, lane, batch), release)))
+        sender = loop.create_task(self._run(_holding_lane(_together(lane, batch), release)))
         self._senders.add(sender)
         sender.add_done_callback(finish)
 

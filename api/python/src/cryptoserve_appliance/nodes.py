@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import contextvars
+import functools
 import os
 import re
 import threading
 import time
 from concurrent.futures import Future
 from typing import Callable, Dict, List, Optional, Tuple, TypeVar
+
+from .silence import Silence
 
 A = TypeVar("A")
 
@@ -63,6 +66,8 @@ class Nodes:
         self._next_discovery = 0.0
         self._verified: Dict[str, bool] = {}  # whether a learned node passed its last probe and has not failed since
         self._get = get
+        self.silence = Silence()
+        self._next_survey = 0.0
         self.probed = len(addresses) < 2
         self._down: Dict[str, Tuple[bool, float]] = {}  # whether the node is unresponsive, and when it last failed
         self._next_probe: Dict[str, float] = {}
@@ -164,6 +169,31 @@ class Nodes:
         """Probes whether a node still responds and serves, and marks it as down if it does not."""
         return self._probe(node, LIVE, self._check_live)
 
+    def survey(self) -> List[Future[bool]]:
+        """Asks every node for any response. It shares no earlier probe, whose packets may have been dropped."""
+        return [background(functools.partial(self._responds, node)) for node in self.addresses + self.learned]
+
+    def survey_if_silent(self, since: float) -> None:
+        """Starts a survey if no node has responded since the given monotonic time, at most once per PROBE_INTERVAL."""
+        now = time.monotonic()
+        if now >= self._next_survey and self.silence.last_response < since:
+            self._next_survey = now + PROBE_INTERVAL
+            self.survey()
+
+    def _responds(self, node: str) -> bool:
+        status = self._status(node, READY_TIMEOUT)
+        if status == 200:
+            self._down.pop(node, None)
+            self._verified[node] = True
+        return status is not None
+
+    def _status(self, node: str, timeout: float) -> Optional[int]:
+        self.silence.asked(node)
+        status = self._get(node, READY, timeout)
+        if status is not None:
+            self.silence.heard()
+        return status
+
     def _probe(self, node: str, kind: str, check: Callable[[str], bool]) -> Future[bool]:
         """Starts a probe, or returns the identical one that is still running in this process."""
         key = (os.getpid(), node, kind)
@@ -173,7 +203,7 @@ class Nodes:
         return probe
 
     def _check_live(self, node: str) -> bool:
-        status = self._get(node, READY, max(LIVE_TIMEOUT, 2 * self._latency.get(node, 0.0)))
+        status = self._status(node, max(LIVE_TIMEOUT, 2 * self._latency.get(node, 0.0)))
         alive = status not in (None, 503)
         if not alive:
             self.failed(node, unresponsive=status is None)
@@ -182,7 +212,7 @@ class Nodes:
 
     def _check_ready(self, node: str) -> bool:
         began, recovering = time.monotonic(), node in self._down
-        status = self._get(node, READY, READY_TIMEOUT)
+        status = self._status(node, READY_TIMEOUT)
         elapsed = time.monotonic() - began
         if status != 200:
             self.failed(node, unresponsive=elapsed >= READY_TIMEOUT)

@@ -328,7 +328,7 @@ class Operations:
         try:
             return (yield from self.protocol.exchange(stream_request(act, context), headers, source, stream=True))
         except ConnectionFailed as broken:
-            if broken.sent:
+            if broken.sent and not broken.timed_out:
                 # A node stops reading a rejected stream, and some httpx versions then lose the error response. Repeat
                 # the request with an empty body to obtain that error.
                 with suppress(DecryptionError):
@@ -338,7 +338,9 @@ class Operations:
     def _send(self, lane: Lane, item: Item) -> Steps[Any]:
         """Encrypts or decrypts one item on a node, together with concurrent calls if coalescing is enabled."""
         if self.coalescer and batches.size_of(item) <= coalescing.MAX_CALL_BYTES:
-            return (yield Delegate(functools.partial(self.coalescer.submit, lane, item)))
+            protocol = self.protocol.timed()
+            yield from protocol.admit()
+            return (yield Delegate(functools.partial(self.coalescer.submit, protocol, lane, item)))
         return (yield from coalescing.alone(self.protocol, lane, item))
 
     def _whole(self, act: str, data: bytes, context: str, associated_data: Optional[bytes]) -> Steps[Answer]:

@@ -1,21 +1,24 @@
 """Request, retry and failover logic, without I/O.
 
-The logic is written as generators ("steps") that yield an Exchange, a Pause, a Probe, a Search, a Turn or a Delegate.
+The logic is written as generators ("steps") that yield an Exchange, a Pause, a Wait, a Turn or a Delegate.
 The ``run`` module performs these actions, either blocking or with asyncio.
 """
 
 from __future__ import annotations
 
+import copy
 import itertools
 import json
+import math
 import random
+import time
+from concurrent.futures import Future
+from contextlib import closing
 from dataclasses import dataclass, field
-from typing import Any, Callable, Dict, Generator, Mapping, Optional, TypeVar, Union
+from typing import Any, Callable, Collection, Dict, Generator, List, Mapping, Optional, TypeVar, Union
 from urllib.parse import urlencode
 
-import httpx
-
-from . import calls
+from . import advice, calls, nodes
 from .errors import AnswerError, CertificateError, ConnectionFailed, CryptoServeError, http_date, problem
 from .nodes import READY, Nodes
 from .request import Request
@@ -27,9 +30,19 @@ A = TypeVar("A")
 ATTEMPTS = 4
 FIRST_PAUSE = 0.1
 LONGEST_PAUSE = 5.0  # seconds; a longer Retry-After fails the call
+CONNECT_TIMEOUT = 10.0
+KEYGEN_TIMEOUT = 1800.0  # seconds; the node enforces the deadline of the HSM's profile, which is shorter
+TRIAL_WAIT = 0.8  # seconds that a call waits for any response during an outage
 AWAY = (502, 503, 504)
 DATA_PATH = "/api/v1/crypto/"
 REFRESH_PATH = calls.refresh({"refresh_token": ""}).path
+
+
+class DefaultTimeout(float):
+    """A timeout that the caller did not choose, and that therefore does not apply to long operations."""
+
+
+TIMEOUT: float = DefaultTimeout(30.0)
 
 
 @dataclass
@@ -43,8 +56,12 @@ class Exchange:
     stream: bool = False  # leave the body of a successful response unread
     watched: bool = False  # abandon the request if it is slow and the node fails a liveness probe
     ends_turn: bool = False  # see Turn
-    generates_key: bool = False  # see Request
-    long_running: bool = False
+    verbatim: bool = False  # the body is not JSON; see check_encoding
+    deadline: float = math.inf  # the monotonic time at which the request is abandoned
+    # The longest wait for each socket operation, in seconds.
+    connect_timeout: float = math.inf
+    read_timeout: float = math.inf
+    write_timeout: float = math.inf
 
     @property
     def node(self) -> str:
@@ -59,7 +76,8 @@ class Answer:
     status: int
     headers: Mapping[str, str]
     body: bytes = field(default=b"", repr=False)
-    response: Any = None  # for a stream, the httpx.Response with its body unread
+    response: Any = None  # for a stream, the transport's request, with the body unread
+    warnings: List[str] = field(default_factory=list)  # the X-Warning headers, if the Exchange is verbatim
 
     @property
     def media(self) -> str:
@@ -75,22 +93,26 @@ class Pause:
 
 
 @dataclass
-class Probe:
-    """A step that waits for a liveness probe of one node, or without a node for the initial readiness probes."""
+class Wait:
+    """A step that waits for one of the probes to succeed. The generator receives that probe, or None."""
 
-    node: str = ""
+    probes: Collection[Future[bool]]
+    deadline: float
+
+    def seconds(self) -> Optional[float]:
+        """Returns the remaining time, or None if it is unlimited."""
+        return max(0.0, self.deadline - time.monotonic()) if self.deadline < math.inf else None
 
 
-class Search:
-    """A step that waits briefly for a learned node to pass its readiness probe; see ``Nodes.search``."""
-
-
+@dataclass
 class Turn:
-    """A step that waits until the client's concurrency limit admits another request.
+    """A step that waits until the client's concurrency limit admits another request, and reports whether it did.
 
     The turn lasts until an Exchange with ``ends_turn`` is complete. The token and the node are chosen during the turn,
     so that they cannot become stale while the call is queued.
     """
+
+    deadline: float
 
 
 @dataclass
@@ -100,7 +122,7 @@ class Delegate:
     function: Callable[[], Any] = field(repr=False)
 
 
-Steps = Generator[Union[Exchange, Pause, Probe, Search, Turn, Delegate], Any, A]
+Steps = Generator[Union[Exchange, Pause, Wait, Turn, Delegate], Any, A]
 
 
 class Tokens:
@@ -138,10 +160,59 @@ class Tokens:
 class Protocol:
     """Sends requests to one cluster."""
 
-    def __init__(self, nodes: Nodes, tokens: Tokens) -> None:
+    def __init__(self, nodes: Nodes, tokens: Tokens, timeout: float = TIMEOUT) -> None:
         self.nodes = nodes
         self.tokens = tokens
+        self.timeout = timeout
+        self.began: Optional[float] = None  # see timed
         self._warnings = WarningLog()
+
+    def timed(self) -> Protocol:
+        """Returns a copy whose requests share one timeout, which starts now unless it is already running."""
+        timed = copy.copy(self)
+        if timed.began is None:
+            timed.began = time.monotonic()
+        return timed
+
+    @property
+    def deadline(self) -> float:
+        """The monotonic time at which the running timeout expires."""
+        return math.inf if self.began is None else self.began + self.timeout
+
+    def pause(self, seconds: float, cause: str) -> Steps[None]:
+        """Pauses while a call waits for ``cause``. Raises ConnectionFailed after the deadline."""
+        self._check_deadline(cause)
+        yield Pause(seconds)
+
+    def polling(self, steps: Steps[A], cause: str) -> Steps[A]:
+        """Runs steps that only pause, such as those of a file lock, until the deadline."""
+        with closing(steps):
+            try:
+                while True:
+                    todo = next(steps)
+                    self._check_deadline(cause)
+                    yield todo
+            except StopIteration as end:
+                return end.value  # type: ignore[no-any-return]
+
+    def _check_deadline(self, cause: str) -> None:
+        if time.monotonic() >= self.deadline:
+            raise self._expired(cause)
+
+    def _expired(self, cause: str) -> ConnectionFailed:
+        text = f"the request was not sent, because it spent its timeout of {self.timeout:g} seconds waiting for {cause}"
+        return ConnectionFailed(text, sent=False, hint=advice.TIMEOUT, timed_out=True)
+
+    def admit(self) -> Steps[None]:
+        """Raises ConnectionFailed if all nodes have been silent for the timeout, and still are.
+
+        One call per second checks that. It waits only briefly, or these calls would soon occupy all workers.
+        """
+        silence = self.nodes.silence
+        if not silence.lasts(self.timeout, self.nodes.usable()):
+            return
+        if not (silence.trial_due() and (yield self._wait(self.nodes.survey(), TRIAL_WAIT))):
+            raise silence.error(self.timeout)
 
     def call(self, request: Request[A], token: str = "") -> Steps[A]:
         """Sends a request and decodes the response. ``token`` overrides the token source."""
@@ -169,6 +240,11 @@ class Protocol:
         self, request: Request[Any], headers: Dict[str, str], content: Any, token: str = "", stream: bool = False
     ) -> Steps[Answer]:
         """Sends a request with retries and failover, until it succeeds or a retry would be unsafe or futile."""
+        return self.timed()._attempts(request, headers, content, token, stream)
+
+    def _attempts(
+        self, request: Request[Any], headers: Dict[str, str], content: Any, token: str, stream: bool
+    ) -> Steps[Answer]:
         query = urlencode({name: _text(value) for name, value in request.query.items() if value is not None})
         path = request.path + ("?" + query if query else "")
         context = str((request.body or request.query).get("context", ""))
@@ -177,38 +253,38 @@ class Protocol:
         queued = own_token and not stream
         reads = request.method == "GET" and request.authenticated
         watched = request.repeatable and not stream and (reads or path.startswith(DATA_PATH) or path == READY)
+        headers = {**headers, "Accept-Encoding": "identity"}
         refused, avoid = False, ""
+        failure: Optional[CryptoServeError] = None
         for tries in itertools.count(1):
-            if queued:
-                yield Turn()
+            yield from self.admit()
+            if queued and not (yield Turn(self.deadline)):
+                raise failure or self._expired("other calls (max_concurrency)")
             shown = (yield from self.tokens.token(self)) if own_token else token
             if request.authenticated and shown:  # there is no token if a client certificate is used
                 headers = {**headers, "Authorization": "Bearer " + shown}
             node = yield from self._pick(avoid, check=stream or path == REFRESH_PATH)
+            needed = self.timeout / 2 if path == REFRESH_PATH else 0.0  # see _set_limits
+            if time.monotonic() + needed >= self.deadline:
+                raise failure or self._expired("a node, a token or other calls")
+
             last = tries >= max(ATTEMPTS, len(self.nodes.usable()) + 1)
             watch = watched and not last and (self.nodes.has_alternative(node) or bool(self.nodes.learned))
             asks = self.nodes.discovery_due()
             sent = {**headers, "Cluster-Discovery": "1"} if asks else headers
+            todo = Exchange(request.method, node + path, sent, content, stream, watch, queued, request.raw)
+            self._set_limits(todo, request)
+
             at_once = False
+            started = time.monotonic()
             try:
-                answer: Answer = yield Exchange(
-                    request.method,
-                    node + path,
-                    sent,
-                    content,
-                    stream,
-                    watch,
-                    queued,
-                    request.generates_key,
-                    request.long_running,
-                )
+                answer = yield from self._send(todo)
                 if asks:
                     self.nodes.learn(node, answer.headers.get("cluster-servers"))
                 if _useful(answer):
                     if answer.status == 503 and path == READY:
                         yield from self._leave(node)
-                    if request.raw:
-                        self._warnings.add(httpx.Headers(answer.headers).get_list("x-warning"))
+                    self._warnings.add(answer.warnings)
                     return answer
                 names = {"APPLICATION": self.tokens.app_id, "CONTEXT": context}
                 failure = problem(answer.status, answer.headers, answer.body, names)
@@ -216,11 +292,17 @@ class Protocol:
                     at_once, avoid = self.nodes.has_alternative(node), node
                 elif answer.status in AWAY:
                     at_once = yield from self._leave(node)
-                if answer.status == 401 and (now := http_date(answer.headers.get("date", ""))) is not None:
-                    self.tokens.set_node_time(now)
+                if answer.status == 401 and (date := http_date(answer.headers.get("date", ""))) is not None:
+                    self.tokens.set_node_time(date)
             except ConnectionFailed as error:
                 failure = error
+                now = time.monotonic()
+                if now >= todo.deadline and now - started < self.timeout / 2:
+                    raise  # the call used up its time elsewhere, so the node may be healthy
                 at_once = yield from self._leave(node, error.timed_out)
+                if error.timed_out and todo.deadline == math.inf and not at_once:
+                    raise  # a retry would multiply the idle limit
+
             renewed = False
             if failure.code in ("unauthenticated", "forbidden") and own_token and not refused:
                 refused = True
@@ -231,26 +313,80 @@ class Protocol:
                 raise failure
             if isinstance(content, (Source, AsyncSource)) and not content.rewind():
                 raise failure
+
+            pause = 0.0 if renewed or at_once else max(failure.retry_after or 0.0, _pause(tries))
+            if time.monotonic() + pause >= self.deadline:
+                raise failure
             if not renewed and not at_once:
-                yield Pause(max(failure.retry_after or 0.0, _pause(tries)))
+                yield Pause(pause)
         raise AssertionError("unreachable")
+
+    def _set_limits(self, todo: Exchange, request: Request[Any]) -> None:
+        """Gives an attempt the call's deadline or, for a stream or a long operation, idle limits."""
+        now = time.monotonic()
+        exempt = isinstance(self.timeout, DefaultTimeout) and (request.generates_key or request.long_running)
+        if exempt:
+            todo.read_timeout = KEYGEN_TIMEOUT if request.generates_key else math.inf
+            todo.write_timeout = self.timeout
+        elif request.raw:
+            todo.read_timeout = todo.write_timeout = self.timeout
+        elif request.path == REFRESH_PATH:
+            # A node may execute an abandoned refresh after the next one, and so invalidate the token that was saved.
+            todo.deadline = now + self.timeout
+        else:
+            todo.deadline = self.deadline
+
+        todo.connect_timeout = min(CONNECT_TIMEOUT, self.timeout)
+        if self.nodes.has_alternative(todo.node):  # leave time to fail over
+            todo.connect_timeout = min(CONNECT_TIMEOUT, self.timeout / 2)
+
+    def _send(self, todo: Exchange) -> Steps[Answer]:
+        """Makes one attempt, and records whether the node responded."""
+        started = time.monotonic()
+        began = started if self.began is None else self.began
+        try:
+            answer: Answer = yield todo
+        except CertificateError:
+            self.nodes.silence.heard()
+            raise
+        except ConnectionFailed as error:
+            # A stream that breaks after a long upload does not show that the node was silent throughout.
+            silent_throughout = todo.deadline < math.inf or error.timed_out
+            self.nodes.silence.failed(todo.node, began if silent_throughout else time.monotonic(), error)
+            raise
+        finally:
+            if todo.deadline == math.inf:  # the duration of such an attempt does not count toward the timeout
+                self.began = began + time.monotonic() - started
+        self.nodes.silence.heard()
+        return answer
+
+    def _wait(self, probes: Collection[Future[bool]], seconds: float = math.inf) -> Wait:
+        return Wait(probes, min(self.deadline, time.monotonic() + seconds))
 
     def _leave(self, node: str, unresponsive: bool = False) -> Steps[bool]:
         """Marks a node as down, and returns whether another node is up."""
         if not self.nodes.failed(node, unresponsive) and self.nodes.learned:
-            yield Search()
+            yield self._wait(self.nodes.search(), nodes.LEARNED_WAIT)
         return self.nodes.has_alternative(node)
 
     def _pick(self, avoid: str, check: bool) -> Steps[str]:
         """Chooses a node. ``check`` first probes its liveness, for a request that cannot be abandoned once sent."""
-        if not self.nodes.probed:
-            yield Probe()
+        if probes := self.nodes.first_probes():
+            if first := (yield self._wait(probes)):
+                self.nodes.prefer(probes[first])
+
         node = self.nodes.pick(avoid)
         for _ in self.nodes.addresses if check else ():
-            if not self.nodes.has_alternative(node) or (yield Probe(node)):
+            if not self.nodes.has_alternative(node) or (yield self._wait([self.nodes.probe_liveness(node)])):
                 break
             node = self.nodes.pick(avoid)
         return node
+
+
+def check_encoding(answer: Answer) -> None:
+    """Rejects a successful stream or download that a proxy has re-encoded."""
+    if answer.status < 300 and answer.headers.get("content-encoding", "").strip().lower() not in ("", "identity"):
+        raise AnswerError("a proxy re-encoded the stream (Content-Encoding)", hint=advice.ENCODING)
 
 
 def _text(value: Any) -> Any:

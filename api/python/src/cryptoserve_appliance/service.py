@@ -27,11 +27,12 @@ from .files import Name
 from .forms import AsyncCiphertextSource, CiphertextSource
 from .operations import Operations
 from .output import save, save_async
-from .protocol import Protocol, Steps, Tokens
+from .protocol import TIMEOUT, Protocol, Steps, Tokens
 from .request import Request, reject_empty
-from .run import CONCURRENCY, Awaiting, Blocking, Certificate, DefaultTimeout
+from .run import CONCURRENCY, Awaiting, Blocking
 from .sealing import Keys
 from .streams import AsyncSource, Pieces, Source
+from .tls import Certificate
 from .tokens import ApplicationTokens, FixedToken
 
 if TYPE_CHECKING:
@@ -41,7 +42,6 @@ if TYPE_CHECKING:
 
 A = TypeVar("A")
 Servers = Union[str, List[str], None]  # a URL, a list of URLs, or a comma-separated string
-TIMEOUT: float = DefaultTimeout(30.0)
 
 _clients: weakref.WeakValueDictionary[int, _Connected] = weakref.WeakValueDictionary()  # by id()
 
@@ -111,10 +111,10 @@ class _Connected:
     ) -> None:
         if max_concurrency < 1:
             raise ValueError("max_concurrency must be at least 1")
-        self._runner = self._kind(place, timeout, cert, max_concurrency)
+        self._runner = self._kind(place, cert, max_concurrency)
         self._servers = tuple(place.nodes)
         _clients[id(self)] = self
-        self._protocol = Protocol(self._runner.nodes, tokens)
+        self._protocol = Protocol(self._runner.nodes, tokens, timeout)
 
 
 def _variable_token() -> Tokens:
@@ -231,9 +231,9 @@ class _Application(_Connected):
         self._keys = Keys(cache_size if enable_cache else 0, cache_ttl)
         self._operations = Operations(self._protocol, self._keys)
         if coalesce and isinstance(self._runner, Blocking):
-            self._operations.coalescer = ThreadCoalescer(self._protocol, self._runner.run)
+            self._operations.coalescer = ThreadCoalescer(self._runner.run)
         elif coalesce:
-            self._operations.coalescer = TaskCoalescer(self._protocol, self._runner.run)
+            self._operations.coalescer = TaskCoalescer(self._runner.run)
 
     @property
     def app_id(self) -> Optional[str]:

@@ -23,7 +23,7 @@ from .errors import (
     TokenExpiredError,
     TokenRefreshError,
 )
-from .protocol import Pause, Protocol, Steps, Tokens
+from .protocol import Protocol, Steps, Tokens
 
 RENEW_BEFORE = 300.0  # seconds before expiry at which an access token is refreshed
 # A token that lacks a requested context is refreshed in case the context was granted later, but only if the token is
@@ -31,6 +31,7 @@ RENEW_BEFORE = 300.0  # seconds before expiry at which an access token is refres
 JUST_MADE = 5.0
 NOT_AGAIN = 10.0  # seconds between refresh attempts while the current token is valid
 REREAD = 1.0  # minimum seconds between reads of a file with a client key or a bare token
+OTHER_REFRESH = "another thread or process to renew the credential"
 
 log = logging.getLogger("cryptoserve_appliance")
 
@@ -131,7 +132,7 @@ class ApplicationTokens(Tokens):
 
     def _replace_if_obsolete(self, protocol: Protocol, key: ClientKey) -> Steps[None]:
         if self.file and (yield from registration.obsolete(protocol, self.members)):
-            unlock = yield from files.lock(files.lock_of(self.file))
+            unlock = yield from protocol.polling(files.lock(files.lock_of(self.file)), OTHER_REFRESH)
             try:
                 self._load()
                 if self._key is key:  # not yet replaced by another thread or process
@@ -151,7 +152,7 @@ class ApplicationTokens(Tokens):
                 break
             if now < self._ends:
                 return
-            yield Pause(files.LOCK_STEP)
+            yield from protocol.pause(files.LOCK_STEP, OTHER_REFRESH)
         try:
             if self._failure and self._not_again - NOT_AGAIN >= began:
                 raise self._failure  # the refresh that this call waited for failed
@@ -221,7 +222,7 @@ class ApplicationTokens(Tokens):
     def ready(self, protocol: Protocol) -> Steps[None]:
         """Registers the application if it has no tokens yet, and reports missing grants to a logged-in developer."""
         if not self.members:
-            yield from self.token(protocol)
+            yield from self.token(protocol.timed())
         elif self._named or not self.registers or not registration.session_for(protocol):
             return
         yield from registration.check_access(protocol, self.wanted.get("contexts", []))
@@ -291,9 +292,8 @@ class ApplicationTokens(Tokens):
         self.file = self.file or self._find()
         if self._load():
             return
-        unlock = yield from files.lock(
-            files.lock_of(self.file) if self.file else files.home() / "apps" / "register.lock"
-        )
+        lock = files.lock_of(self.file) if self.file else files.home() / "apps" / "register.lock"
+        unlock = yield from protocol.polling(files.lock(lock), OTHER_REFRESH)
         try:
             self.file = self.file or self._find()
             if self._load():
