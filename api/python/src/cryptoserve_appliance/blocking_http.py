@@ -141,7 +141,7 @@ class Request:
         if todo.stream and answer.status < 300:
             answer.response = self
         else:
-            answer.body = response.read(decode_content=True)
+            answer.body = b"".join(response.stream(PIECE, decode_content=True))
             self._finish()
         return answer
 
