@@ -237,7 +237,7 @@ def test_public_key_is_honored(node: Node, crypto: CryptoServe) -> None:
         owner.send(calls.rotate_key("letters"))
     assert crypto.send(calls.public_key("letters"))["previous_version"] == 1
     body = "".join(old.splitlines()[1:-1])
-    spellings: Any = [old, old.encode(), body, base64.b64decode(body), base64.b64decode(body)[-32:], ""]
+    spellings: Any = [old, old.encode(), body, base64.b64decode(body), base64.b64decode(body)[-32:], None]
     assert all(crypto.verify_signature(DATA, signature, "letters", spelling) for spelling in spellings)
     assert not crypto.verify_signature(DATA, signature, "letters", crypto.send(calls.public_key("letters"))["pem"])
     for garbage in ("garbage", " "):
