@@ -178,9 +178,16 @@ func (a *app) decryptStream(ctx context.Context, j *cryptoJob, o *cryptoOptions,
 		a.noteRewrap(s.Rewrap)
 		return a.copyStream(j, j.out, s, "decrypting", o.quiet)
 	}
-	plaintext, err := userfile.ReadAll(ctx, s, inputBytes)
+
+	plaintext, err := userfile.ReadAll(ctx, io.LimitReader(s, inputBytes+1), inputBytes+1)
 	if err != nil {
 		return fmt.Errorf("nothing was written: %w", err)
+	}
+	if len(plaintext) > inputBytes {
+		return &hintError{
+			err:  fmt.Errorf("nothing was written: a plaintext over %d MiB has no JSON form", inputBytes>>20),
+			hint: "omit --output json",
+		}
 	}
 	return a.showPlaintext(j, wire.DecryptResponse{Plaintext: plaintext, KeyID: s.KeyID, Rewrap: s.Rewrap, Warnings: s.Warnings})
 }

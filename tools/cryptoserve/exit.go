@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -165,6 +166,8 @@ func hintFor(err error) string {
 	case errors.Is(err, client.ErrCut):
 		return "retry; if the transfer is interrupted again, check the node's log and whether the input is " +
 			"corrupt or truncated"
+	case errors.As(err, new(base64.CorruptInputError)):
+		return "the base64 input is truncated or malformed; check that it is complete"
 	case errors.Is(err, client.ErrAnswer):
 		return "check that --server points to a CryptoServe node"
 	case errors.Is(err, client.ErrNoToken):

@@ -161,9 +161,11 @@ func (r *rewrapJob) longLine(ctx context.Context, src io.Reader) (io.Reader, err
 	}
 
 	text := bufio.NewReaderSize(decoded, inputBytes)
-	if long, err := startsWithLongCiphertext(text); !long {
+	encoded, wrapped, err := longCiphertext(text)
+	if encoded == nil {
 		return text, err
 	}
+	r.reformatted = wrapped
 
 	head, _ := text.Peek(headBytes) // already buffered
 	if _, form := cipherform.CutPrefix(head); form == cipherform.Column {
@@ -172,7 +174,7 @@ func (r *rewrapJob) longLine(ctx context.Context, src io.Reader) (io.Reader, err
 		}
 	}
 
-	ciphertext, err := cipherform.NewReader(lineReader{text})
+	ciphertext, err := cipherform.NewReader(encoded)
 	if err != nil {
 		return nil, err
 	}

@@ -88,13 +88,24 @@ func (f *decodedFile) Seek(offset int64, whence int) (_ int64, err error) {
 	return f.offset, err
 }
 
-// startsWithLongCiphertext reports whether text starts with a ciphertext on a line that overflows its buffer.
-func startsWithLongCiphertext(text *bufio.Reader) (bool, error) {
+// longCiphertext returns a reader for the ciphertext at the start of text if it overflows the buffer, and otherwise nil.
+// The ciphertext is the first line, or all of text if it is wrapped base64.
+func longCiphertext(text *bufio.Reader) (_ io.Reader, wrapped bool, _ error) {
 	head, err := text.Peek(text.Size())
-	if errors.Is(err, io.EOF) {
-		return false, nil
+	switch {
+	case errors.Is(err, io.EOF):
+		return nil, false, nil
+	case err != nil || !cipherform.IsText(head):
+		return nil, false, err
+	case !bytes.ContainsAny(head, "\r\n"):
+		return lineReader{text}, false, nil
 	}
-	return err == nil && !bytes.ContainsAny(head, "\r\n") && cipherform.IsText(head), err
+
+	lines := head[:bytes.LastIndexByte(head, '\n')+1]
+	if _, wrapped := parseMultiline(lines); wrapped {
+		return text, true, nil
+	}
+	return nil, false, nil
 }
 
 // lineReader reads up to the next line break, and leaves that unread.
