@@ -224,7 +224,10 @@ func (c *Client) send(ctx context.Context, op operation, token string, body []by
 		return checkDownload(resp, answer)
 	}
 	if err := decodeResponse(answer, out); err != nil {
-		return cmp.Or(checkEncoding(resp), fmt.Errorf("client: %w: %s", ErrAnswer, describeJSONError(err)))
+		if err := checkEncoding(resp); err != nil {
+			return err
+		}
+		return fmt.Errorf("client: %w: %s", ErrAnswer, describeJSONError(err))
 	}
 	c.warnings.addResponse(out)
 	return nil

@@ -65,7 +65,8 @@ func (c *Client) EncryptStream(ctx context.Context, contextName string, associat
 }
 
 // DecryptStream decrypts the output of EncryptStream. It also accepts ciphertexts from Encrypt of up to 17 MiB. See
-// EncryptStream for how src is read, and Stream for handling plaintext before io.EOF.
+// EncryptStream for how src is read, and Stream for handling plaintext before io.EOF. src must be binary; package sdk
+// also reads base64, which the CLI prints.
 func (c *Client) DecryptStream(ctx context.Context, contextName string, associatedData []byte, src io.Reader) (*Stream, error) {
 	return c.stream(ctx, "decrypt", contextName, associatedData, src, "")
 }
@@ -100,7 +101,8 @@ func (c *Client) DecryptRange(
 // hasRange reports whether the response covers the requested range, as far as the plaintext reaches.
 func (s *Stream) hasRange(first, last int64) bool {
 	gotFirst, gotLast, total, ok := parseContentRange(s.resp.Header.Get("Content-Range"))
-	if !ok || gotFirst != first || last != -1 && gotLast > last {
+	tooLong := last != -1 && gotLast > last
+	if !ok || gotFirst != first || tooLong {
 		return false
 	}
 	return gotLast == last || gotLast == total-1 || total == -1
@@ -168,7 +170,8 @@ func (c *Client) openStream(parent context.Context, op operation, header http.He
 
 	ctx, cancel := context.WithCancelCause(parent)
 	w := newWatchdog(c.timeout, func() { cancel(errStalled) })
-	op.mediaType, op.repeatable = streamType, true
+	op.mediaType = streamType
+	op.repeatable = true
 	state := retryState{op: op, attempts: 1}
 
 	for {
