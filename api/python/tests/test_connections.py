@@ -142,6 +142,16 @@ def test_failover(connect: Connect, fakes: List[FakeNode], monkeypatch: pytest.M
     first.wait_until(lambda: not first.open)
 
 
+def test_failover_adds_no_connections(connect: Connect, fakes: List[FakeNode]) -> None:
+    first, second = fakes
+    caller = connect(first.url, second.url)
+    caller.encrypt()
+
+    caller.client._protocol.nodes.prefer(second.url)
+    caller.encrypt()
+    first.wait_until(lambda: not first.open)
+
+
 def test_slow_node_is_not_abandoned(connect: Connect, fakes: List[FakeNode], monkeypatch: pytest.MonkeyPatch) -> None:
     """A request is not repeated while its node responds to liveness probes."""
     monkeypatch.setattr(nodes, "SLOW", 0.001)

@@ -163,6 +163,8 @@ class Request:
             raise self._watch.overloaded()
         for expired in self._idle.expired():
             await expired.close()
+        for displaced in self._idle.displaced_by(self._node):
+            await displaced.close()
 
         self._connection = self._idle.take(self._node) or _Connection(self._node, self._trust)
         return self._connection

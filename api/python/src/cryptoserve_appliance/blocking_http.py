@@ -1,57 +1,92 @@
-"""Sends requests with urllib3, in the calling thread."""
+"""Sends requests with urllib3, in the calling thread.
+
+It uses urllib3's connections, which neither retry nor follow redirects, without its pools. Those add a quarter to the
+CPU time, and can deadlock after an interrupt.
+"""
 
 from __future__ import annotations
 
 import http.client
 import os
 import socket
-from typing import Any, Iterable, Iterator, Optional
+from typing import Any, Iterable, Iterator, List, Optional
 
 import urllib3
 from urllib3.connection import HTTPSConnection
 from urllib3.exceptions import DecodeError, HTTPError
+from urllib3.util.connection import is_connection_dropped
 
 from . import advice, pools
 from .errors import ConnectionFailed
-from .protocol import Answer, check_encoding
-from .sockets import Line
+from .protocol import Answer, Exchange, check_encoding
+from .sockets import Line, WriteError
 from .streams import PIECE
 from .tls import Trust
 from .watch import Watch
 
 BROKEN = (HTTPError, http.client.HTTPException, OSError)
-NO_RETRIES = urllib3.Retry(total=False)
+URLLIB3_1 = urllib3.__version__.startswith("1.")
+BODY_OPTIONS = {"preload_content": False, "decode_content": False, "enforce_content_length": True}
+SMALL_BODY = 8 << 10  # up to this size, a body is written together with its headers
 
 
-class _LineConnection(HTTPSConnection):  # type: ignore[misc]
+class _Connection(HTTPSConnection):  # type: ignore[misc]
     """A urllib3 connection whose socket is a Line."""
 
-    def __init__(self, *args: Any, line: Line, **options: Any) -> None:
-        super().__init__(*args, **options)
-        self._line = line
-
-    def connect(self) -> None:
-        stream: Any = self._line.open()
-        self.sock = stream
-        self.is_verified = True
-
-    def putrequest(self, *args: Any, **options: Any) -> None:
-        self._line.watch.sent = True
-        super().putrequest(*args, **options)
-
-
-class _Connection(urllib3.HTTPSConnectionPool):  # type: ignore[misc]
-    """A urllib3 pool of one connection, which it replaces if the node has closed it."""
-
-    ConnectionCls: Any = _LineConnection
+    sock: Any
 
     def __init__(self, node: str, trust: Trust) -> None:
         self.line = Line(node, trust)
-        super().__init__(self.line.host, self.line.port, maxsize=1, retries=NO_RETRIES, line=self.line)
+        self.write_failed = False
+        self._held: Optional[List[bytes]] = None
+        super().__init__(self.line.host, self.line.port)
+
+    def connect(self) -> None:
+        self.sock = self.line.open()
+
+    def send(self, data: bytes) -> None:
+        if self._held is None:
+            self.sock.sendall(data)
+        else:
+            self._held.append(data)
+
+    def exchange(self, watch: Watch) -> Any:
+        """Sends a request, and returns a urllib3 response with its body unread."""
+        self.line.watch = watch
+        if self.sock is None or is_connection_dropped(self):
+            self.close()
+            self.connect()
+
+        watch.sent = True
+        try:
+            self._write(watch.todo)
+        except WriteError:  # a node may reject a request before its body ends, so there may be a response
+            self.write_failed = True
+
+        response = self.getresponse()
+        return urllib3.HTTPResponse.from_httplib(response, **BODY_OPTIONS) if URLLIB3_1 else response
+
+    def _write(self, todo: Exchange) -> None:
+        target = todo.url[len(todo.node) :]
+        whole = isinstance(todo.content, bytes)
+        body = (todo.content or None) if whole else _guarded(todo.content)
+        chunked = not whole and "Content-Length" not in todo.headers
+        self._held = [] if whole and len(todo.content) <= SMALL_BODY else None
+
+        if not URLLIB3_1:
+            self.request(todo.method, target, body, todo.headers, chunked=chunked, **BODY_OPTIONS)
+        elif chunked:
+            self.request_chunked(todo.method, target, body, todo.headers)
+        else:
+            self.request(todo.method, target, body, todo.headers)
+
+        held, self._held = self._held, None
+        if held:
+            self.send(b"".join(held))
 
 
 class _SourceError(Exception):
-    """Carries the error of a stream's input through urllib3, which would report it as a connection failure."""
+    """Carries the error of a stream's input past the handlers of connection failures."""
 
 
 def _guarded(source: Iterable[bytes]) -> Iterator[bytes]:
@@ -117,19 +152,7 @@ class Request:
 
     def _exchange(self) -> Answer:
         todo = self._watch.todo
-        connection = self._take_connection()
-        whole = isinstance(todo.content, bytes)
-        response = self._response = connection.urlopen(
-            todo.method,
-            todo.url[len(self._node) :],
-            body=(todo.content or None) if whole else _guarded(todo.content),
-            headers=todo.headers,
-            chunked=not whole and "Content-Length" not in todo.headers,
-            redirect=False,
-            assert_same_host=False,
-            preload_content=False,
-            enforce_content_length=True,
-        )
+        response = self._response = self._take_connection().exchange(self._watch)
         self._watch.responded()
 
         answer = Answer(response.status, response.headers)
@@ -149,10 +172,11 @@ class Request:
         self._gate.enter(self._ticket, self._watch.check_queued)
         for expired in self._idle.expired():
             expired.line.close()
+        for displaced in () if self._watch.is_probe else self._idle.displaced_by(self._node):
+            displaced.line.close()
 
-        connection = self._connection = self._idle.take(self._node) or _Connection(self._node, self._trust)
-        connection.line.watch = self._watch
-        return connection
+        self._connection = self._idle.take(self._node) or _Connection(self._node, self._trust)
+        return self._connection
 
     def pieces(self) -> Iterator[bytes]:
         """Yields the chunks of the response body."""
@@ -164,13 +188,12 @@ class Request:
 
     def _finish(self) -> None:
         """Keeps the connection after a complete response."""
-        self._response.release_conn()
         self._response = None
 
         connection, self._connection = self._connection, None
         if connection:
             del connection.line.watch  # it refers to the request's token and plaintext
-            if connection.line.write_failed or not self._idle.put(self._node, connection, self._keep):
+            if connection.write_failed or not self._idle.put(self._node, connection, self._keep):
                 connection.line.close()
         self.close()
 

@@ -77,6 +77,15 @@ class Idle(Generic[A]):
         for node in list(self._nodes):
             yield from self.remove(node, now)
 
+    def displaced_by(self, node: str) -> Iterator[A]:
+        """If a node needs a new connection, removes and yields one of another node, so that failovers add none."""
+        if self._nodes[node]:
+            return
+        for other in list(self._nodes):
+            if connection := self.take(other):
+                yield connection
+                return
+
     def remove(self, node: str, until: float = math.inf) -> Iterator[A]:
         """Removes and yields a node's connections, by default all of them."""
         idle = self._nodes[node]

@@ -6,7 +6,6 @@ The ``run`` module performs these actions, either blocking or with asyncio.
 
 from __future__ import annotations
 
-import copy
 import itertools
 import json
 import math
@@ -169,9 +168,9 @@ class Protocol:
 
     def timed(self) -> Protocol:
         """Returns a copy whose requests share one timeout, which starts now unless it is already running."""
-        timed = copy.copy(self)
-        if timed.began is None:
-            timed.began = time.monotonic()
+        timed = Protocol(self.nodes, self.tokens, self.timeout)
+        timed._warnings = self._warnings
+        timed.began = time.monotonic() if self.began is None else self.began
         return timed
 
     @property
@@ -245,8 +244,8 @@ class Protocol:
     def _attempts(
         self, request: Request[Any], headers: Dict[str, str], content: Any, token: str, stream: bool
     ) -> Steps[Answer]:
-        query = urlencode({name: _text(value) for name, value in request.query.items() if value is not None})
-        path = request.path + ("?" + query if query else "")
+        query = {name: _text(value) for name, value in request.query.items() if value is not None}
+        path = request.path + ("?" + urlencode(query) if query else "")
         context = str((request.body or request.query).get("context", ""))
         own_token = request.authenticated and not token
         # A stream may wait for another call that produces its input, so it cannot hold a turn or be sent twice at once.

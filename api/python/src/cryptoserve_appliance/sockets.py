@@ -31,6 +31,10 @@ CONNECTING = (errno.EINPROGRESS, errno.EWOULDBLOCK, errno.EINTR)
 MAX_PROXY_RESPONSE = 64 << 10
 
 
+class WriteError(OSError):
+    """The peer closed the connection during a write."""
+
+
 class Line:
     """The socket of one connection to a node, and the watch of its current request."""
 
@@ -39,7 +43,6 @@ class Line:
     def __init__(self, node: str, trust: Trust) -> None:
         self.proxy = proxies.for_node(node)
         self.host, self.port = proxies.endpoint(node)
-        self.write_failed = False
         self._trust = trust
         self._socket: Any = None  # the operating system's socket, with the outermost TLS layer
         self._connect_by = math.inf
@@ -125,13 +128,13 @@ class Line:
     def _start_tls(self, context: ssl.SSLContext, host: str) -> ssl.SSLSocket:
         secured = context.wrap_socket(self._socket, server_hostname=host.rstrip("."), do_handshake_on_connect=False)
         self._socket = secured
-        self.wait(functools.partial(_timed, secured, secured.do_handshake), math.inf)
+
+        def handshake(seconds: float) -> None:
+            secured.settimeout(seconds)
+            secured.do_handshake()
+
+        self.wait(handshake, math.inf)
         return secured
-
-
-def _timed(sock: Any, operation: Callable[[], A], seconds: float) -> A:
-    sock.settimeout(seconds)
-    return operation()
 
 
 class Stream:
@@ -140,6 +143,7 @@ class Stream:
     def __init__(self, line: Line, sock: Any) -> None:
         self._line = line
         self._socket = sock
+        self._timeout = 0.0
         self._users = 1  # as with a socket, the files from makefile keep it open
 
     def settimeout(self, _: Optional[float]) -> None:
@@ -154,24 +158,28 @@ class Stream:
         rest = memoryview(data)
         try:
             while rest:
-                sent = self._wait(functools.partial(self._socket.send, rest), self._line.watch.todo.write_timeout)
+                sent = self._wait(self._socket.send, rest, self._line.watch.todo.write_timeout)
                 rest = rest[sent:]
         except (ConnectionError, ssl.SSLError) as error:
-            # A node may reject a request before its body ends. After EPIPE, urllib3 still reads the response.
-            self._line.write_failed = True
-            raise BrokenPipeError(errno.EPIPE, str(error)) from error
+            raise WriteError(str(error)) from error
 
     def recv_into(self, buffer: Any) -> int:
         """Reads into a buffer, and returns the number of bytes."""
-        return self._wait(functools.partial(self._socket.recv_into, buffer), self._line.watch.todo.read_timeout)
+        return self._wait(self._socket.recv_into, buffer, self._line.watch.todo.read_timeout)
 
     def recv(self, size: int) -> bytes:
         """Reads up to ``size`` bytes."""
         buffer = bytearray(size)
         return bytes(buffer[: self.recv_into(buffer)])
 
-    def _wait(self, operation: Callable[[], int], limit: float) -> int:
-        return self._line.wait(lambda seconds: _timed(self._socket, operation, seconds), limit)
+    def _wait(self, operation: Callable[[Any], int], buffer: Any, limit: float) -> int:
+        def attempt(seconds: float) -> int:
+            if not seconds / 2 <= self._timeout <= seconds:  # a shorter wait is harmless, and saves a system call
+                self._timeout = seconds * 0.9
+                self._socket.settimeout(self._timeout)
+            return operation(buffer)
+
+        return self._line.wait(attempt, limit)
 
     def makefile(self, _: str) -> io.BufferedReader:
         """Returns a file for reading one response."""

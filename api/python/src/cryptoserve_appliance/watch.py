@@ -21,6 +21,7 @@ class Watch:
     def __init__(self, todo: Exchange, cluster: Optional[nodes.Nodes] = None) -> None:
         self.todo = todo
         self.sent = False  # set by the transport when it starts to write the request
+        self.is_probe = cluster is None
         self._cluster = cluster
         self._began = time.monotonic()
         self._probe: Optional[Future[bool]] = None
