@@ -80,6 +80,7 @@ func (x *exchange) runStream(
 		return err
 	}
 	in.Range = t.byteRange
+	in.OnSegmented = func() { t.segmented = true }
 	release, err := x.acquireStreamSlot()
 	if err != nil {
 		return err
@@ -160,19 +161,20 @@ type transfer struct {
 	deadlineSetAt atomic.Int64 // when the deadlines were last set, in Unix nanoseconds
 	body          conn.ReadAhead
 	bytesRead     int64  // body bytes passed to the engine
+	segmented     bool   // the input is a ciphertext in the streaming format
 	started       bool   // the response has started
 	lastByte      []byte // last byte of a range response, held back until finishRange
 }
 
-// Read reads from the request body. Until the response starts, the engine buffers all input in memory. For a ciphertext
-// in the streaming format it buffers only a small prefix, but any other ciphertext is buffered in full. Read therefore
-// charges the buffered bytes to the caller's memory quota once they exceed 128 KiB.
+// Read reads from the request body. The engine buffers a ciphertext that is not in the streaming format in full, so Read
+// charges it to the caller's memory quota once it exceeds 128 KiB.
 func (t *transfer) Read(p []byte) (int, error) {
 	t.extendDeadlines()
 	n, err := t.body.Read(p)
 	t.bytesRead += int64(n)
 	const free, step = 128 << 10, 1 << 20
-	if !t.started && t.bytesRead > max(free, t.x.reservedBytes) {
+	buffered := !t.started && !t.segmented
+	if buffered && t.bytesRead > max(free, t.x.reservedBytes) {
 		if err := t.x.reserveBody(t.bytesRead + step); err != nil {
 			return n, err
 		}

@@ -681,6 +681,11 @@ func TestUnsegmentedStreamsCountAgainstMemory(t *testing.T) {
 	if a := send(t, f.client, f.stream(t, decryptPath, strings.NewReader(body), int64(len(body)))); a.StatusCode != http.StatusOK {
 		t.Errorf("a stream of 20 MiB: %s: %s", a.Status, a.body)
 	}
+
+	nearTheEnd := withHeader("Range", "bytes=20000000-20000009")
+	if a := send(t, f.client, f.streamOf(t, decryptPath, body, nearTheEnd)); a.StatusCode != http.StatusPartialContent {
+		t.Errorf("a range near the end of that stream: %s: %s", a.Status, a.body)
+	}
 }
 
 // TestStreamsTakeNoMemory checks that the combined client and server heap stays bounded while 256 MiB is streamed in

@@ -65,6 +65,10 @@ func (s *Service) decryptStream(
 	if !f.Stream {
 		return s.decryptUnsegmented(ctx, c, in, r, io.MultiReader(bytes.NewReader(f.Prefix()), src), begin)
 	}
+	if in.OnSegmented != nil {
+		in.OnSegmented()
+	}
+
 	var p *keyuse.Plan
 	var key []byte
 	o := DecryptedFrame{Frame: f}

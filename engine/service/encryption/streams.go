@@ -27,6 +27,8 @@ type StreamRequest struct {
 	Length int64
 	// Range selects the part of the plaintext that a decryption returns. Nil selects all of it.
 	Range *ByteRange
+	// OnSegmented, if set, is called once a decryption knows that it need not buffer its input.
+	OnSegmented func()
 }
 
 // ByteRange is the half-open range [From, To) of a plaintext. To may exceed the plaintext's length.
