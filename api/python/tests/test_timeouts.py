@@ -115,7 +115,7 @@ def test_outage(simulation: Simulation) -> None:
     simulation.run(READ)
     for _ in range(40):
         error = simulation.run(WRITE)
-        assert not error.sent and "no node has responded for at least 30 seconds" in str(error)
+        assert not error.sent and "no node has responded for at least 30 s" in str(error)
         simulation.now += 0.25
     assert (len(simulation.sent), simulation.probes, simulation.now) == (1, 10, 1040)
 

@@ -199,7 +199,7 @@ class Protocol:
             raise self._expired(cause)
 
     def _expired(self, cause: str) -> ConnectionFailed:
-        text = f"the request was not sent, because it spent its timeout of {self.timeout:g} seconds waiting for {cause}"
+        text = f"the request was not sent, because it spent its timeout of {self.timeout:g} s waiting for {cause}"
         return ConnectionFailed(text, sent=False, hint=advice.TIMEOUT, timed_out=True)
 
     def admit(self) -> Steps[None]:

@@ -70,5 +70,5 @@ class Silence:
 
     def error(self, seconds: float) -> ConnectionFailed:
         """Returns the error of a call that was not sent because of the outage."""
-        text = f"the request was not sent, because no node has responded for at least {seconds:g} seconds"
+        text = f"the request was not sent, because no node has responded for at least {seconds:g} s"
         return ConnectionFailed(text, sent=False, hint=f"the last error was: {self._cause}", timed_out=True)
