@@ -113,6 +113,10 @@ class Handler(BaseHTTPRequestHandler):
         self.close_connection = True
         self.server.hang(self.connection)
 
+    def drop(self) -> None:
+        """Closes the connection without a response."""
+        self.close_connection = True
+
     def hang_in_body(self) -> None:
         """Sends only the first MiB of a response."""
         self.reply(bytes(1 << 20), headers={"Content-Length": str(2 << 20)})

@@ -1,8 +1,8 @@
 """Canceled, interrupted and failed-over calls free their connections."""
 
 import asyncio
+import functools
 import signal
-import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Iterator, List
@@ -191,12 +191,12 @@ def test_expired_connection(connect: Connect, fake: FakeNode, monkeypatch: pytes
 
 def test_no_library_retries(connect: Connect, fake: FakeNode) -> None:
     caller = connect()
-    fake.on_request = lambda request: request.connection.shutdown(socket.SHUT_RDWR)
+    fake.on_request = Handler.drop
     with pytest.raises(ConnectionFailed) as caught:
         caller("send", calls.disable_key("key"))
     assert caught.value.sent
 
-    fake.on_request = lambda request: request.reply(status=307, headers={"Location": "/elsewhere"})
+    fake.on_request = functools.partial(Handler.reply, status=307, headers={"Location": "/elsewhere"})
     with pytest.raises(AnswerError, match="status 307"):
         caller.encrypt()
     assert len(fake.requests) == 2
