@@ -205,7 +205,8 @@ def test_no_library_retries(connect: Connect, fake: FakeNode) -> None:
 def test_queue_for_connections(connect: Connect, fake: FakeNode) -> None:
     caller = connect()
     with ThreadPoolExecutor(8) as pool:
-        assert set(pool.map(lambda _: caller.encrypt(), range(40))) == {b"ok"}
+        pending = [pool.submit(caller.encrypt) for _ in range(40)]
+    assert {call.result() for call in pending} == {b"ok"}
 
 
 def test_no_thread_per_call(connect: Connect, fakes: List[FakeNode], monkeypatch: pytest.MonkeyPatch) -> None:
