@@ -237,7 +237,7 @@ func (f *TokenFile) renew(ctx context.Context) error {
 	// Leave the file alone if an operator has replaced it in the meantime.
 	if doc, err := credentials.LoadDocument(path); err == nil && doc.RefreshToken() == presented {
 		doc.SetTokens(answer.AccessToken, answer.RefreshToken)
-		_ = credentials.Save(path, doc) // on failure, the stored refresh token remains valid
+		_ = credentials.Update(path, doc) // on failure, the stored refresh token remains valid
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package credentials
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -163,6 +164,24 @@ func Encode(w io.Writer, content any) error {
 
 // Save atomically replaces path with a Session, an App or a Document. The file has mode 0600.
 func Save(path string, content any) error { return save(path, content, nil) }
+
+// Update is like Save for an existing file. It keeps the owner, and the access of the owner and the group, so that a
+// service can still read a file that root has updated.
+func Update(path string, content any) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+
+	err = save(path, content, info)
+
+	// An owner outside the file's group cannot keep that group, but must still be able to save new tokens.
+	uid, _, _ := atomicfile.Owner(info)
+	if errors.Is(err, fs.ErrPermission) && uid == os.Geteuid() {
+		return Save(path, content)
+	}
+	return err
+}
 
 // save is like Save, but copies the file owner and mode from the given FileInfo if it is not nil. Only the
 // owner and the group keep their access.
