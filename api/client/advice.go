@@ -17,9 +17,13 @@ import (
 // SettingNames holds a program's names for its connection settings, such as "--server", "--ca" and "--timeout".
 type SettingNames struct{ Server, CA, Timeout string }
 
-// ConnectionAdvice returns the cause of a failed connection or a timeout, and its fix. It returns "" for any other
-// error. The text is for users, and can change. The Python SDK's advice.py distinguishes the same causes.
+// ConnectionAdvice returns the cause and the fix of a failed connection, a timeout or a response that a proxy altered.
+// It returns "" for any other error. The text is for users, and can change. The Python SDK's advice.py distinguishes
+// the same connection failures.
 func ConnectionAdvice(err error, names SettingNames) string {
+	if wraps[proxyError](err) {
+		return "configure the proxy to pass on responses unchanged, or set " + names.Server + " to a node's own address"
+	}
 	if failed, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return names.certificateAdvice(failed)
 	}
@@ -102,7 +106,7 @@ func (n SettingNames) networkAdvice(failed *ConnectError) string {
 		return "the proxy is unreachable; check HTTPS_PROXY, or add the server to NO_PROXY"
 	case wraps[*net.DNSError](failed):
 		return "the hostname cannot be resolved; check " + n.Server + " and this host's DNS settings"
-	case errors.Is(failed, syscall.ECONNREFUSED):
+	case isRefused(failed):
 		return "check " + n.Server + " and that the server is running, because nothing accepts connections on that port"
 	case errors.Is(failed, http.ErrSchemeMismatch), wraps[tls.RecordHeaderError](failed):
 		return "the port serves plain HTTP or another protocol instead of TLS; use the node's API port in " + n.Server
@@ -118,6 +122,12 @@ func (n SettingNames) networkAdvice(failed *ConnectError) string {
 func (n SettingNames) timeoutAdvice() string {
 	return "the request timed out; check " + n.Server + " and any firewall, check the node with " +
 		"'cryptoserve status', or increase " + n.Timeout
+}
+
+// isRefused reports whether a connection was refused. Windows has its own error number for that.
+func isRefused(err error) bool {
+	const wsaeConnRefused = syscall.Errno(10061)
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, wsaeConnRefused)
 }
 
 func wraps[E error](err error) bool {

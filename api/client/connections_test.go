@@ -119,6 +119,19 @@ func (c droppedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// promptProbes makes the probe that retires a connection expire as soon as it has been sent, and never earlier.
+type promptProbes struct{ http.RoundTripper }
+
+func (p promptProbes) RoundTrip(r *http.Request) (*http.Response, error) {
+	if _, expires := r.Context().Deadline(); !r.Close || !expires {
+		return p.RoundTripper.RoundTrip(r)
+	}
+
+	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
+	defer cancel()
+	return p.RoundTripper.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: cancel})))
+}
+
 // TestDeadConnectionsAreClosed hangs if the client keeps a connection on which a call was interrupted.
 func TestDeadConnectionsAreClosed(t *testing.T) {
 	handler := func(w http.ResponseWriter, _ *http.Request) {
@@ -126,6 +139,8 @@ func TestDeadConnectionsAreClosed(t *testing.T) {
 	}
 
 	eachProtocol(t, handler, func(t *testing.T, c *Client, transport *http.Transport) {
+		c.http.Transport = promptProbes{transport}
+
 		var dropped atomic.Bool
 		var open sync.WaitGroup
 		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {

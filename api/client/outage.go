@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -26,7 +25,8 @@ var errOutage = errors.New("the request was not sent, because no node has respon
 type silence struct {
 	created      time.Time
 	lastResponse atomic.Int64
-	waited       atomic.Int64 // written under mu
+	waited       atomic.Int64                 // written under mu
+	lastFailure  atomic.Pointer[ConnectError] // set before waited grows
 
 	mu        sync.Mutex
 	counted   time.Duration // the end of the last wait that is included in waited
@@ -96,7 +96,9 @@ func (c *Client) admit(ctx context.Context) (context.Context, error) {
 	}
 
 	if !s.allowsCall() {
-		err := fmt.Errorf("%w for %v; one call per second is tried until one does", errOutage, c.timeout)
+		// The last failure is not wrapped, because it may be the cancellation of another call.
+		err := fmt.Errorf("%w for %v; one call per second is tried until one does; last failure: %s",
+			errOutage, c.timeout, s.lastFailure.Load().Error())
 		return nil, &ConnectError{Server: c.server, Err: err}
 	}
 	return context.WithValue(ctx, trialKey{s}, true), nil
@@ -105,11 +107,13 @@ func (c *Client) admit(ctx context.Context) (context.Context, error) {
 // recordFailure counts a failed call toward an outage if its last attempt got no response.
 func (c *Client) recordFailure(began time.Time, failed error) {
 	// Such attempts fail immediately, with an error that names the cause.
-	rejected := errors.Is(failed, syscall.ECONNREFUSED) || wraps[*tls.CertificateVerificationError](failed)
-	if rejected || errors.Is(failed, errOutage) || !wraps[*ConnectError](failed) {
+	rejected := isRefused(failed) || wraps[*tls.CertificateVerificationError](failed)
+	cause, unanswered := errors.AsType[*ConnectError](failed)
+	if rejected || errors.Is(failed, errOutage) || !unanswered {
 		return
 	}
 
+	c.silence.lastFailure.Store(cause)
 	c.silence.extend(began)
 	if c.silence.reaches(c.timeout) {
 		c.CloseIdleConnections() // they are probably dead too, and each would cost a trial

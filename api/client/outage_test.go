@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
+	"net/http"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -132,6 +135,45 @@ func TestOnlySilenceIsAnOutage(t *testing.T) {
 					t.Errorf("%d calls were rejected, want %d", got, tt.rejected)
 				}
 			})
+		})
+	}
+}
+
+// failingTransport fails each request after a second.
+type failingTransport struct{ err error }
+
+func (f failingTransport) RoundTrip(*http.Request) (*http.Response, error) {
+	time.Sleep(time.Second)
+	return nil, f.err
+}
+
+func TestOutageNamesTheLastFailure(t *testing.T) {
+	for name, tt := range map[string]struct {
+		cause  error
+		outage bool
+	}{
+		"DNS":                {&net.DNSError{Err: "no such host", Name: "node"}, true},
+		"proxy":              {errors.New("Forbidden"), true},
+		"refused on Windows": {&net.OpError{Op: "dial", Err: syscall.Errno(10061)}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, err := New(Config{Server: "https://node", Token: StaticToken("t"), Transport: failingTransport{tt.cause}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for began := time.Now(); time.Since(began) < 2*defaultTimeout; time.Sleep(time.Millisecond) {
+				_ = encrypt(t.Context(), c)
+			}
+
+			var trial sync.WaitGroup
+			defer trial.Wait()
+			trial.Go(func() { _ = encrypt(t.Context(), c) })
+			synctest.Wait()
+
+			err = encrypt(t.Context(), c)
+			if errors.Is(err, errOutage) != tt.outage || !strings.Contains(err.Error(), tt.cause.Error()) {
+				t.Errorf("%s: got %v, want the cause, and an outage: %t", name, err, tt.outage)
+			}
 		})
 	}
 }

@@ -119,11 +119,14 @@ func TestCompressedDownloadsAreRejected(t *testing.T) {
 func TestTruncatedDownloadsAreRejected(t *testing.T) {
 	for name, tt := range map[string]struct {
 		header    http.Header
-		undecided []string // downloads whose truncation only their content reveals
+		undecided []string // downloads whose truncation only their content reveals, without X-Content-Length
 	}{
 		"chunked":         {undecided: []string{"audit file"}},
 		"with a length":   {header: http.Header{"Content-Length": {"6"}}, undecided: []string{"audit file", "audit lines"}},
 		"close-delimited": {header: http.Header{"Transfer-Encoding": {"identity"}}},
+
+		"chunked, with the node's length":   {header: http.Header{"X-Content-Length": {"8"}}},
+		"with a length, and the node's too": {header: http.Header{"Content-Length": {"6"}, "X-Content-Length": {"8"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -102,7 +102,7 @@ func (s *retryState) outlasts(wait time.Duration) bool {
 // the call's error if there is none.
 func (c *Client) prepareRetry(ctx context.Context, s *retryState, node *clusterNode, failed error) error {
 	if ctx.Err() != nil {
-		return fmt.Errorf("client: %w", context.Cause(ctx))
+		return interruptionError(context.Cause(ctx), failed)
 	}
 
 	limited := ctx
@@ -127,6 +127,14 @@ func (c *Client) prepareRetry(ctx context.Context, s *retryState, node *clusterN
 	err := c.waitForRetry(ctx, s, failed, canFailOver)
 	s.attempts++
 	return err
+}
+
+// interruptionError returns the error of a call whose context was canceled during a failed attempt.
+func interruptionError(cause, failed error) error {
+	if unanswered, ok := errors.AsType[*ConnectError](failed); ok && errors.Is(cause, context.DeadlineExceeded) {
+		return fmt.Errorf("client: %w while waiting for %s", cause, unanswered.Server)
+	}
+	return fmt.Errorf("client: %w", cause)
 }
 
 // hasExtraAttempt reports whether a call that has used the given number of extra attempts may fail over without

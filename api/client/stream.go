@@ -364,7 +364,7 @@ func (s *Stream) checkComplete() error {
 	case status != "":
 		return fmt.Errorf("the server reported status %q", sanitize(status))
 	case !s.ranged || s.Length < 0:
-		return errors.New("the server did not confirm that the stream is complete; a proxy must pass on HTTP trailers")
+		return proxyErrorf("the server did not confirm that the stream is complete; a proxy must pass on HTTP trailers")
 	}
 	if !s.ranged && !s.upload.fullySent() {
 		return errors.New("the server ended the response before the whole input was sent")

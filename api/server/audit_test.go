@@ -108,6 +108,9 @@ func TestAuditLines(t *testing.T) {
 		t.Fatalf("got %s, %s: %s, want 200 with 2 lines of application/x-ndjson",
 			a.Status, a.Header.Get("Content-Type"), a.body)
 	}
+	if got, want := a.Header.Get("X-Content-Length"), a.Header.Get("Content-Length"); got != want || got == "" {
+		t.Errorf("got X-Content-Length %q, want %q", got, want)
+	}
 	for i, line := range lines {
 		if hash, err := audit.HashOf(line); err != nil || hash != f.Audit.Records()[i+1].Receipt.Hash {
 			t.Errorf("line %d is not record %d: %s: %v", i, i+2, line, err)

@@ -60,6 +60,9 @@ func (x *exchange) writeResponse() {
 
 	contentLength[0] = strconv.Itoa(len(x.out))
 	header["Content-Length"] = contentLength
+	if x.isDownload() { // reveals a truncation by a proxy that rewrites Content-Length
+		header["X-Content-Length"] = contentLength
+	}
 	if x.status == http.StatusNoContent {
 		delete(header, "Content-Length")
 		delete(header, "Content-Type")
