@@ -239,7 +239,7 @@ download completes.`,
 			if err == nil {
 				err = sink.Commit()
 			}
-			if err == nil {
+			if err == nil && !namesStdout(out) {
 				a.note("wrote %d bytes to %s", n, out)
 			}
 			return err

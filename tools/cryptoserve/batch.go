@@ -55,7 +55,14 @@ func (a *app) forEachBatch(ctx context.Context, args []string, bar *progressBar,
 		defer func() { _ = f.Close() }() // read-only
 		in, name = f, args[0]
 	}
-	return scanBatches(ctx, in, name, bar, handle)
+
+	lines := 0
+	err := scanBatches(ctx, in, name, bar, func(first int, group [][]byte) error {
+		lines += len(group)
+		return handle(first, group)
+	})
+	a.files.noteRead(argument(args, 0), lines == 0)
+	return err
 }
 
 // scanBatches is forEachBatch for an open input.

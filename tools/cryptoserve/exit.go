@@ -146,6 +146,7 @@ func hintFor(err error) string {
 	var problem *client.Error
 	var file *userfile.Error
 	var format *credentials.FormatError
+	advice := client.ConnectionAdvice(err, client.SettingNames{Server: "--server", CA: "--ca", Timeout: "--timeout"})
 	switch {
 	case errors.As(err, &format):
 		return "use an unmodified file from 'cryptoserve app create --out-dir', or a file that contains only a token"
@@ -163,6 +164,8 @@ func hintFor(err error) string {
 			return "" // the detail already names the fix
 		}
 		return cmp.Or(problemHints[problem.Code], routeHints[problem.Code])
+	case advice != "":
+		return advice
 	case errors.Is(err, client.ErrCut):
 		return "retry; if the transfer is interrupted again, check the node's log and whether the input is " +
 			"corrupt or truncated"
@@ -173,7 +176,7 @@ func hintFor(err error) string {
 	case errors.Is(err, client.ErrNoToken):
 		return "run 'cryptoserve login', or provide an access token with --token-file or CRYPTOSERVE_TOKEN_FILE"
 	default:
-		return client.ConnectionAdvice(err, client.SettingNames{Server: "--server", CA: "--ca", Timeout: "--timeout"})
+		return ""
 	}
 }
 

@@ -25,6 +25,9 @@ type fileOptions struct {
 	keepsGroup   bool // a secret stays readable by a group that was assigned to the file
 	fresh        bool // neither the owner nor the mode is kept
 	keepsContent bool // Commit fails with errNotEmpty unless the file is empty
+
+	// check, if set, can forbid the replacement just before it happens. It receives nil if there is no file.
+	check func(old fs.FileInfo) error
 }
 
 // inherits reports whether package atomicfile applies the old owner and mode. It may then overwrite the file in place.
@@ -47,8 +50,58 @@ func (a *app) newCredentialSink(name string) (*fileSink, error) {
 	return newFileSink(name, fileOptions{fresh: true})
 }
 
+// prepare stores the content and fails if it must not replace the file. Only the replacement can fail afterward.
+func (s *fileSink) prepare() error {
+	err := s.Temp().Sync() // first, because the file can change while this runs
+	if err == nil {
+		err = s.checkOld(statPath(s.Path()))
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", s.Path(), withoutPath(err))
+	}
+	return nil
+}
+
+func (s *fileSink) checkOld(old fs.FileInfo) error {
+	if s.keepsContent && old != nil && !isEmptyFile(old) {
+		return errNotEmpty
+	}
+	if s.check == nil {
+		return nil
+	}
+	return s.check(old)
+}
+
+// commitAll commits sinks that belong together. It replaces no file until all content has been written.
+func commitAll(sinks ...sink) error {
+	var streams, files []sink
+	for _, s := range sinks {
+		file, isFile := s.(*fileSink)
+		if !isFile {
+			streams = append(streams, s)
+			continue
+		}
+
+		if err := file.prepare(); err != nil {
+			return err
+		}
+		files = append(files, s)
+	}
+
+	for _, s := range append(streams, files...) {
+		if err := s.Commit(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *fileSink) Commit() error {
 	defer s.Discard()
+
+	if err := s.prepare(); err != nil {
+		return err
+	}
 
 	err := s.publish()
 	if _, ok := errors.AsType[*atomicfile.SyncDirError](err); ok {
@@ -90,10 +143,18 @@ func (s *fileSink) copyAccess(old fs.FileInfo) {
 
 	mode := old.Mode().Perm()
 	if s.secret {
-		// A umask alone can give a file group permissions, but only a user can give it another group.
-		mode = privateMode(mode, s.keepsGroup && gid != defaultGID)
+		mode = modeForSecret(old, s.keepsGroup, defaultGID)
 	}
 	_ = s.Temp().Chmod(mode)
+}
+
+// modeForSecret returns the mode for a file that receives a secret. defaultGID is the group of a new file in its
+// directory, or -1 if that is unknown.
+func modeForSecret(old fs.FileInfo, keepsGroup bool, defaultGID int) fs.FileMode {
+	// A umask alone can give a file group permissions, but only a user can give it another group.
+	_, gid, _ := atomicfile.Owner(old)
+	assigned := defaultGID >= 0 && gid != defaultGID
+	return privateMode(old.Mode().Perm(), keepsGroup && assigned)
 }
 
 // privateMode returns the mode for a secret that replaces a file. An assigned group may still read it, unless the old
@@ -113,6 +174,22 @@ func (s *fileSink) group() int {
 	}
 
 	_, gid, _ := atomicfile.Owner(info)
+	return gid
+}
+
+// defaultGroup returns the group ID that a new file would get next to an open one. It returns -1 if the system does not
+// reveal the file's path, which only Linux does.
+func defaultGroup(f *os.File) int {
+	path, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", f.Fd()))
+	dir := statPath(filepath.Dir(path))
+	if err != nil || dir == nil {
+		return -1
+	}
+
+	if dir.Mode()&fs.ModeSetgid == 0 {
+		return os.Getegid()
+	}
+	_, gid, _ := atomicfile.Owner(dir)
 	return gid
 }
 

@@ -83,7 +83,7 @@ shown only once. If the command is interrupted, run it again.`,
 
 // initNode sets up an unprovisioned node. The other arguments are the values of --file, --out and --out-dir.
 func (a *app) initNode(ctx context.Context, node *newNode, answers, out, outDir string) error {
-	if answers == "" && out == "" && outDir == "" {
+	if answers == "" && namesStdout(out) && outDir == "" {
 		a.note("all passwords and shares will be printed here; use --out-dir DIR to get a separate file for each")
 	} else if answers == "" && outDir != "" { // fail before the first prompt
 		if _, err := a.openRecordDir(outDir, &wire.FirstRun{}); err != nil {

@@ -29,6 +29,8 @@ func (a *app) input(ctx context.Context, args []string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", inputName(name), err)
 	}
+
+	a.files.noteRead(name, len(data) == 0)
 	return data, nil
 }
 
@@ -129,6 +131,8 @@ func (a *app) open(ctx context.Context, args []string, limit int64) (*inputSourc
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", inputName(name), withoutPath(err))
 	}
+
+	a.files.noteRead(name, len(m.head) == 0)
 	return m, nil
 }
 

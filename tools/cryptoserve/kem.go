@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -29,11 +30,15 @@ func (o *secretOutputOptions) check(a *app, cmd *cobra.Command) error {
 	if a.output == outputJSON && (o.secretOut != "" || o.ciphertextOut != "") {
 		return commandUsageError(cmd, "--output json cannot be used with --secret-out or --ciphertext-out")
 	}
+	if o.secretOut == "-" && namesStdout(o.ciphertextOut) {
+		return commandUsageError(cmd, "--secret-out - writes the raw secret to standard output, so the ciphertext "+
+			"needs --ciphertext-out FILE")
+	}
 	return nil
 }
 
-// writeSecretAndCiphertext requests a secret and its ciphertext and writes both. The ciphertext is written first,
-// because the secret is of little use without it.
+// writeSecretAndCiphertext requests a secret and its ciphertext and writes both. If either cannot be written, no file
+// is replaced, because an earlier secret and its ciphertext must keep matching.
 func writeSecretAndCiphertext[T any](
 	ctx context.Context, a *app, o *secretOutputOptions, request func(*client.Client, context.Context) (T, error),
 	parts func(T) (secret, ciphertext []byte, warnings []string),
@@ -67,13 +72,21 @@ func writeSecretAndCiphertext[T any](
 	if o.ciphertextOut == "" {
 		line = "ciphertext  " + line
 	}
-	if err := a.show(ciphertextSink, answer, bytesWriter([]byte(line))); err != nil || secret == nil {
-		return err
+	if _, err := io.WriteString(ciphertextSink, line); err != nil {
+		return fmt.Errorf("write %s: %w", o.ciphertextOut, withoutPath(err))
 	}
-	if o.secretOut != "" {
-		return a.show(secretSink, answer, bytesWriter(secret))
+	if secret == nil {
+		return ciphertextSink.Commit()
 	}
-	return a.show(secretSink, answer, bytesWriter([]byte("secret      "+base64.StdEncoding.EncodeToString(secret)+"\n")))
+
+	if o.secretOut == "" {
+		secret = []byte("secret      " + base64.StdEncoding.EncodeToString(secret) + "\n")
+		defer clear(secret)
+	}
+	if _, err := secretSink.Write(secret); err != nil {
+		return fmt.Errorf("write %s: %w", o.secretOut, withoutPath(err))
+	}
+	return commitAll(ciphertextSink, secretSink)
 }
 
 func bytesWriter(data []byte) func(io.Writer) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -27,8 +28,8 @@ type sink interface {
 }
 
 // openSink opens the output before a request is sent, so that a destination fails early if it is unwritable or the
-// command's entry in outputRules protects it. An empty name means standard output. Symbolic links are followed. Regular
-// files are replaced; other file types are written to directly.
+// command's entry in outputRules protects it. An empty name or "-" means standard output. Symbolic links are followed.
+// Regular files are replaced; other file types are written to directly.
 func (a *app) openSink(name string) (sink, error) {
 	return a.openSinkAs(name, a.files.rule.secret)
 }
@@ -40,7 +41,7 @@ func (a *app) openSinkAs(name string, secret bool) (sink, error) {
 	if a.files.rule.kind == undeclared {
 		return nil, errUndeclaredOutput
 	}
-	if name == "" {
+	if namesStdout(name) {
 		return a.newStreamSink(a.stdout, secret), nil
 	}
 
@@ -48,8 +49,15 @@ func (a *app) openSinkAs(name string, secret bool) (sink, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write %s: %w", name, withoutPath(err))
 	}
+
+	if stream, ok := out.(*streamSink); ok {
+		stream.name = name
+	}
 	return out, nil
 }
+
+// namesStdout reports whether the value of an output flag selects standard output.
+func namesStdout(name string) bool { return name == "" || name == "-" }
 
 func (a *app) openOutput(name string, secret bool) (sink, error) {
 	info, err := os.Stat(name)
@@ -72,10 +80,13 @@ func (a *app) openOutput(name string, secret bool) (sink, error) {
 		if err := a.files.checkOverwrite(info); err != nil {
 			return nil, err
 		}
-		if number >= 0 {
-			return a.openDescriptor(number, secret)
+		if number < 0 {
+			return openDevice(place)
 		}
-		return openDevice(place)
+		if a.files.keepsContent() && exists && !isSpecial && writesBefore(number, info.Size()) {
+			return nil, errNotEmpty
+		}
+		return a.openDescriptor(number, secret)
 	}
 
 	if !exists && linked {
@@ -83,11 +94,14 @@ func (a *app) openOutput(name string, secret bool) (sink, error) {
 			err: fmt.Errorf("symbolic link target %s does not exist", place), hint: "specify the target directly, or remove the link",
 		}
 	}
-	if err := a.files.checkReplace(statPath(place)); err != nil {
+
+	opened := statPath(place)
+	if err := a.files.checkReplace(opened); err != nil {
 		return nil, err
 	}
 	return newFileSink(place, fileOptions{
 		secret: secret, keepsGroup: a.files.rule.kind == credential, keepsContent: a.files.keepsContent(),
+		check: func(now fs.FileInfo) error { return a.files.checkCommit(opened, now) },
 	})
 }
 
@@ -96,7 +110,7 @@ func (a *app) openOutput(name string, secret bool) (sink, error) {
 func (a *app) checkReplaceable(name string) error {
 	place, _, _ := followLinks(name) // openSink reports an error
 	info := statPath(name)
-	if info == nil || !info.Mode().IsRegular() || descriptor(place) >= 0 {
+	if namesStdout(name) || info == nil || !info.Mode().IsRegular() || descriptor(place) >= 0 {
 		return nil
 	}
 
@@ -215,6 +229,7 @@ const maxBufferedBytes = 8 << 20
 // streamSink buffers a result and writes it on Commit, or incrementally once it exceeds maxBufferedBytes.
 type streamSink struct {
 	out     io.Writer
+	name    string   // the path that the user gave, if any
 	file    *os.File // closed by Commit or Discard; may be nil
 	data    []byte
 	started bool // some output has been written
@@ -239,11 +254,12 @@ func (a *app) restrictToOwner(out io.Writer) {
 		return
 	}
 
-	mode := info.Mode().Perm()
-	if mode&^ownerPermissions == 0 {
+	file := out.(*os.File)
+	mode := modeForSecret(info, a.files.rule.kind == credential, defaultGroup(file))
+	if mode == info.Mode().Perm() {
 		return
 	}
-	if err := out.(*os.File).Chmod(mode & ownerPermissions); err != nil {
+	if err := file.Chmod(mode); err != nil {
 		a.note("WARNING: the output file holds a secret that other users can read, and its mode cannot be changed: %v",
 			withoutPath(err))
 	}
@@ -297,7 +313,7 @@ func (s *streamSink) Commit() error {
 		s.file = nil
 	}
 	if err != nil {
-		return fmt.Errorf("write the result: %w", withoutPath(err))
+		return fmt.Errorf("write %s: %w", cmp.Or(s.name, "the result"), withoutPath(err))
 	}
 	return nil
 }

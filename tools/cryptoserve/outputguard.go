@@ -23,6 +23,7 @@ type outputGuard struct {
 	toFile        bool // an output flag is set
 	inPlace       bool // an open output will replace the FILE argument
 	replacesToken bool // an open output will replace the token file
+	emptyStdin    bool // standard input was read as the data, and was empty
 }
 
 // inputRole distinguishes the inputs that some results may replace.
@@ -47,6 +48,10 @@ func (a *app) guardOutputs(cmd *cobra.Command, args []string) error {
 	g.rule = outputRules[commandName(cmd)]
 	g.inputs = nil
 
+	if err := g.checkDirectoryFlags(cmd); err != nil {
+		return err
+	}
+
 	a.addArgumentInputs(cmd, args)
 	a.addFlagInputs(cmd)
 	a.addConnectionInputs()
@@ -63,6 +68,18 @@ func (a *app) guardOutputs(cmd *cobra.Command, args []string) error {
 		}
 	}
 	return nil
+}
+
+// checkDirectoryFlags rejects "-" as an output directory, because it means standard output elsewhere.
+func (g *outputGuard) checkDirectoryFlags(cmd *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		isDirectory := g.rule.kind == directory || strings.HasSuffix(f.Name, "dir")
+		if isOutputFlag(f) && isDirectory && f.Value.String() == "-" {
+			err = commandUsageError(cmd, "--%s is a directory, so it cannot be standard output; name a directory, or "+
+				"use ./- for one with that name", f.Name)
+		}
+	})
+	return err
 }
 
 // addArgumentInputs records the arguments whose placeholder in the Use line ends in FILE.
@@ -178,6 +195,33 @@ func (g *outputGuard) checkReplace(info fs.FileInfo) error {
 	return nil
 }
 
+// checkCommit fails if what happened after checkReplace makes it unsafe to replace a file. opened and now describe the
+// file then and now; either may be nil.
+func (g *outputGuard) checkCommit(opened, now fs.FileInfo) error {
+	if now == nil || now.Size() == 0 {
+		return nil
+	}
+
+	if in := g.inputAt(opened); in != nil && in.role == dataInput && hasChanged(in.info, now) {
+		return errInputChanged
+	}
+	if g.emptyStdin {
+		return errEmptyStdin
+	}
+	return nil
+}
+
+func hasChanged(before, now fs.FileInfo) bool {
+	return !os.SameFile(before, now) || before.Size() != now.Size() || !before.ModTime().Equal(now.ModTime())
+}
+
+// noteRead records whether the input with the given name was empty.
+func (g *outputGuard) noteRead(name string, empty bool) {
+	if empty && isStdin(name) {
+		g.emptyStdin = true
+	}
+}
+
 // keepsContent reports whether the result may replace only an empty file.
 func (g *outputGuard) keepsContent() bool { return g.rule.kind == irreplaceable && !g.force }
 
@@ -193,6 +237,16 @@ func (in *inputFile) lossError() error {
 var errNotEmpty = &hintError{
 	err:  errors.New("the file is not empty, and may hold secrets that cannot be generated again"),
 	hint: otherOutputHint + ", or add --force to replace this one",
+}
+
+var errInputChanged = &hintError{
+	err:  errors.New("the file changed while it was being read, so it was not replaced"),
+	hint: "stop the program that writes it, or " + otherOutputHint,
+}
+
+var errEmptyStdin = &hintError{
+	err:  errors.New("standard input is empty, so the file was not replaced"),
+	hint: "name the input as the FILE argument; if it is meant to be empty, use " + os.DevNull + " as FILE",
 }
 
 // statInput is like statPath, but "-" means standard input.

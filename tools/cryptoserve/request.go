@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -61,9 +62,11 @@ func printDone(words string) func(struct{}) table {
 // callWithTimeout sends a request with the --timeout deadline. If the command has a retrier, each attempt gets one.
 func callWithTimeout[T any](ctx context.Context, a *app, c *client.Client, request func(*client.Client, context.Context) (T, error)) (T, error) {
 	attempt := func() (T, error) {
-		ctx, cancel := deadline.WithTimeout(ctx, a.timeout)
+		limited, cancel := deadline.WithTimeout(ctx, a.timeout)
 		defer cancel()
-		return request(c, ctx)
+
+		response, err := request(c, limited)
+		return response, a.withTimeoutValue(ctx, err)
 	}
 	if a.retrier == nil {
 		return attempt()
@@ -75,6 +78,14 @@ func callWithTimeout[T any](ctx context.Context, a *app, c *client.Client, reque
 		return err
 	})
 	return response, err
+}
+
+// withTimeoutValue adds the value of --timeout to a timeout error, unless a shorter deadline of ctx caused it.
+func (a *app) withTimeoutValue(ctx context.Context, err error) error {
+	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return fmt.Errorf("%w (--timeout is %v)", err, a.timeout)
 }
 
 // call connects to the server and sends one request.
@@ -228,13 +239,13 @@ func configureList[T any](
 // withIdleTimeout iterates over a list and cancels it if no item arrives within --timeout.
 func withIdleTimeout[T any](ctx context.Context, a *app, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		ctx, cancel := context.WithCancelCause(ctx)
+		limited, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		timer := time.AfterFunc(a.timeout, func() { cancel(context.DeadlineExceeded) })
 		defer timer.Stop()
-		for item, err := range list(ctx) {
+		for item, err := range list(limited) {
 			timer.Reset(a.timeout)
-			if !yield(item, err) {
+			if !yield(item, a.withTimeoutValue(ctx, err)) {
 				return
 			}
 		}

@@ -49,7 +49,7 @@ node, before you restart the next one.`,
 			}
 			d, err := diagnose(cmd.Context(), to)
 			if err != nil {
-				return err
+				return withStatusHint(err)
 			}
 			state := d.State
 			view := append(drillView(state.Drill).addIfSet("summary", d.summary(state)),
@@ -82,6 +82,14 @@ node, before you restart the next one.`,
 	cmd.Flags().BoolVar(&verbose, "verbose", false, "show all details")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait up to --timeout until the node is ready")
 	return cmd
+}
+
+// withStatusHint replaces the usual hint for a timeout, which is to run 'cryptoserve status'.
+func withStatusHint(err error) error {
+	if hintFor(err) != hintFor(context.DeadlineExceeded) {
+		return err
+	}
+	return &hintError{err: err, hint: "check --server, any firewall, and the node's host and service, or increase --timeout"}
 }
 
 // sessionTokenPrefix distinguishes a user's token from an application's.

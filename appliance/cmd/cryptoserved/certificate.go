@@ -34,6 +34,9 @@ HSM is ECDSA P-256. If your CA requires another type, --key-type generates a sof
 		if (o.KeyType == "") != (o.KeyFile == "") {
 			return usageError{errors.New("--key-type and --key-out must be used together")}
 		}
+		if o.KeyFile == "-" {
+			return usageError{errors.New("--key-out cannot be standard output, which receives the request; name a file")}
+		}
 		return offline.WriteRequest(config, o, c.OutOrStdout(), c.ErrOrStderr())
 	})
 	c.Flags().StringVar(&o.KeyType, "key-type", "",
