@@ -33,10 +33,6 @@ func (o *bytesOption) read() (err error) {
 	if err != nil {
 		return err
 	}
-	if len(*o.target) == 0 {
-		return usagef("%s is empty; check the command that wrote it, or omit --%s-file to use no %s", o.file, o.name,
-			o.description)
-	}
 
 	o.formatWarning = userfile.FormatWarning(*o.target)
 	return nil

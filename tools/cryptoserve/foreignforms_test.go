@@ -44,11 +44,18 @@ func TestRawKey(t *testing.T) {
 		"\xff\xfef\x00b\x000\x000\x00": true, "a\x00 \x00b\x00!\x00": true, "# key!\nabc": true,
 		`{"kty":"oct","k":"-wD-MDEy"}`: true, "[251, 0, 254]": true, "base64:" + encoded: true,
 		"KEY=fb00fe30313233343536373839616263": true, strings.Repeat("0xfb, ", 15) + "0x00": true,
+		strings.Repeat("fb", 32) + "\x00": true, "a padded phrase\x00": false, `b'\xfb\x00\xfe0123456789abc'`: true,
+		"ein Schl\xfcssel\n": true, "ein Schl\xfcssel": false, "\xe1\xf2a\xc3b\xd4c\xe5defghij\n": false,
 	} {
 		got, err := keyEncoding("").rawKey([]byte(text))
 		if rejected && (err == nil || !strings.Contains(err.Error(), "--encoding raw")) || !rejected && string(got) != text {
 			t.Errorf("%q: got %q, %v", text, got, err)
 		}
+	}
+
+	_, err := keyEncoding("").rawKey([]byte("123e4567-e89b-42d3-a456-426614174000\n"))
+	if err == nil || !strings.Contains(err.Error(), "UUID") || strings.Contains(err.Error(), "base64") {
+		t.Errorf("a UUID: got %v, want an error that does not suggest base64", err)
 	}
 
 	for _, encoding := range []keyEncoding{"hex", "base64", "pem"} {

@@ -32,6 +32,9 @@ var (
 	asciiText  = regexp.MustCompile(`^[ -~\s]+$`)
 	// encodedKey matches a key within other text: hex, a list of bytes as in source code, or padded base64.
 	encodedKey = regexp.MustCompile(`[[:xdigit:]]{32}|(?:[0\\]x[[:xdigit:]]{1,2}[,\s]*){16}|[\w+/-]{22}=`)
+
+	uuidText    = regexp.MustCompile(`^[\s"]*[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}[\s"]*$`)
+	pythonBytes = regexp.MustCompile(`^(?:bytearray\()?b(?:'.*'|".*")\)?$`)
 )
 
 // guessEncoding returns the text encoding that data appears to have, or "". A random key matches none in practice.
@@ -95,12 +98,20 @@ func (e keyEncoding) checkText(data []byte) error {
 	if e != "" {
 		return nil
 	}
+
+	text, _ := userfile.Text(data) // nil for binary data
+	if uuidText.Match(text) {      // also valid base64
+		return usagef("the file is a UUID; remove the hyphens and add --encoding hex to use its 16 bytes, or add %s",
+			useExactBytes)
+	}
 	if guess := guessEncoding(data); guess != "" {
 		return usagef("the file looks like %[1]s text; add --encoding %[1]s to decode it, or %[2]s", guess, useExactBytes)
 	}
 
-	text, _ := userfile.Text(data) // nil for binary data
-	if !asciiText.Match(text) && !isPrintableUTF8(data) {
+	unterminated := bytes.TrimRight(text, "\x00")
+	isEncodedCString := asciiText.Match(unterminated) && encodedKey.Match(unterminated)
+	isText := asciiText.Match(text) || isPrintableUTF8(data) || isLatin1Line(data) || isEncodedCString
+	if !isText {
 		return nil
 	}
 
@@ -109,6 +120,8 @@ func (e keyEncoding) checkText(data []byte) error {
 	switch format := userfile.FormatWarning(data); {
 	case bytes.IndexAny(trimmed, "{[") == 0 && json.Valid(trimmed):
 		return usagef(`the file is JSON; %s (for a JWK, its "k" field is base64), or add %s`, extract, useExactBytes)
+	case pythonBytes.Match(trimmed):
+		return usagef("the file is a Python bytes literal; %s, or add %s", extract, useExactBytes)
 	case encodedKey.Match(text):
 		return usagef("the file is text that contains hex or base64; %s, or add %s", extract, useExactBytes)
 	case bytes.Contains(trimmed, []byte("\n")):
@@ -124,6 +137,24 @@ func (e keyEncoding) checkText(data []byte) error {
 func isPrintableUTF8(data []byte) bool {
 	isControl := func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }
 	return utf8.Valid(data) && !bytes.ContainsFunc(data, isControl)
+}
+
+// isLatin1Line reports whether data is printable ASCII and a line break, with accented Latin-1 letters in at most a fifth
+// of its bytes. Fewer than one in a million random 16-byte keys match, and fewer than one in 10^10 32-byte keys.
+func isLatin1Line(data []byte) bool {
+	const firstLetter = 0xc0
+
+	line, terminated := bytes.CutSuffix(data, []byte("\n"))
+	letters := 0
+	for _, c := range bytes.TrimSuffix(line, []byte("\r")) {
+		switch {
+		case c >= firstLetter:
+			letters++
+		case c < ' ' || c > '~':
+			return false
+		}
+	}
+	return terminated && 5*letters <= len(data)
 }
 
 // checkContainer returns a usage error if a file that is used as a raw key is a key or certificate container. The

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -34,7 +36,7 @@ func (o *keyFileOption) read(a *app, cmd *cobra.Command, name, algorithm string)
 	case secret && o.passwordFile != "":
 		return nil, commandUsageError(cmd, "--password-file applies only to private keys; check --algorithm")
 	case secret:
-		key, err = o.encoding.rawKey(data)
+		key, err = o.secretKey(row, data)
 	default:
 		key, err = o.privateKey(cmd.Context(), a, data)
 		if err != nil && !slices.Contains(algorithmClasses(cmd), row.Class) {
@@ -45,6 +47,32 @@ func (o *keyFileOption) read(a *app, cmd *cobra.Command, name, algorithm string)
 		return nil, fmt.Errorf("failed to read the key from %s: %w", inputName(name), err)
 	}
 	return key, nil
+}
+
+// secretKey returns the MAC or AES key in data. It checks the size of an AES key, because only the CLI can relate a wrong
+// size to the file.
+func (o *keyFileOption) secretKey(row algs.Row, data []byte) ([]byte, error) {
+	key, err := o.encoding.rawKey(data)
+	if err != nil {
+		return nil, err
+	}
+
+	required := int(row.KeyBits) / 8
+	isAES := strings.HasPrefix(string(row.Name), "AES-")
+	if !isAES || len(key) == required {
+		return key, nil
+	}
+	defer clear(key)
+
+	found, fix := fmt.Sprintf("has %d bytes", len(key)), "check the file and --algorithm"
+	switch {
+	case len(key) != len(data):
+		found = fmt.Sprintf("decodes to %d bytes", len(key))
+	case bytes.HasSuffix(data, []byte("\n")):
+		found += " and ends with a line break"
+		fix = "remove the line break, or " + fix
+	}
+	return nil, fmt.Errorf("the file %s, but %s requires %d; %s", found, row.Name, required, fix)
 }
 
 func (o *keyFileOption) privateKey(ctx context.Context, a *app, data []byte) (key []byte, err error) {

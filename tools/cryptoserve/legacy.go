@@ -41,6 +41,9 @@ type legacyImport struct {
 	// supplied. defaultMaster is derived from the same string and upstream's default salt; it is used to detect that
 	// the user supplied the wrong salt. Both are nil with --master-number.
 	master, defaultMaster *upstream.Master
+
+	// doubtfulFlag names a flag whose file appears to hold more than the value, if there is one.
+	doubtfulFlag string
 }
 
 func (a *app) importLegacyCommand() *cobra.Command {
@@ -123,9 +126,26 @@ func (a *app) readLegacyMaster(ctx context.Context, in *legacyImport) error {
 		return fmt.Errorf("read --salt-file: %w", err)
 	}
 	defer clear(salt)
+
+	switch {
+	case !isBareValue(master):
+		in.doubtfulFlag = "--master-file"
+	case !isBareValue(salt):
+		in.doubtfulFlag = "--salt-file"
+	}
+
 	in.master = upstream.Extract(master, salt)
 	in.defaultMaster = upstream.Extract(master, []byte(upstream.DefaultSalt))
 	return nil
+}
+
+// settingSyntax matches JSON, or the name of one of upstream's variables, as in a line of a .env file.
+var settingSyntax = regexp.MustCompile(`^[{\[]\s*"|MASTER_KEY|HKDF_SALT`)
+
+// isBareValue reports whether text is a single line without a variable name, quotation marks or surrounding whitespace.
+func isBareValue(text []byte) bool {
+	_, err := userfile.PIN(text)
+	return err == nil && !settingSyntax.Match(text)
 }
 
 // legacySurvey summarizes the exported key files, which are read and checked once before anything is imported.
@@ -142,6 +162,11 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	if err != nil {
 		return err
 	}
+	if found.verified == 0 && in.doubtfulFlag != "" {
+		return usagef("%s contains a variable name, JSON, quotation marks, stray whitespace or several lines; save only "+
+			"the value, or add --check FILE to verify it as it is", in.doubtfulFlag)
+	}
+
 	c, err := a.client()
 	if err != nil {
 		return err

@@ -98,8 +98,7 @@ func run(ctx context.Context, args []string, getenv func(string) string, stdin i
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		a.addCompletions(root) // only on demand, because cobra keeps the functions in a global map
 	}
-	root.SetArgs(args)
-	cmd, err := root.ExecuteContextC(ctx)
+	cmd, err := execute(ctx, root, args)
 	if err == nil || exitCode(err) == exitIncomplete {
 		err = cmp.Or(atomicfile.SyncOutput(stdout), err)
 	}
@@ -109,6 +108,16 @@ func run(ctx context.Context, args []string, getenv func(string) string, stdin i
 	err = a.withCredentialSource(err)
 	printError(stderr, a.withContextHint(ctx, cmd, withConflictHint(cmd, err)), cmdutil.JSONRequested(cmd, args))
 	return exitCode(err)
+}
+
+// execute runs the command that args select, and returns it.
+func execute(ctx context.Context, root *cobra.Command, args []string) (*cobra.Command, error) {
+	if cmd, err := cmdutil.CheckMissingValues(root, args); err != nil {
+		return cmd, commandUsageError(cmd, "%w", err)
+	}
+
+	root.SetArgs(args)
+	return root.ExecuteContextC(ctx)
 }
 
 func (a *app) root() *cobra.Command {
