@@ -23,7 +23,7 @@ func TestFlagAndArgumentRules(t *testing.T) {
 	root := (&app{getenv: func(string) string { return "" }}).root()
 	cmdtest.CheckSurplusArgs(t, root, "cryptoserve cluster approve")
 	cmdtest.CheckFlagRules(t, root)
-	cmdtest.CheckEmptyValues(t, root, emptyFlags)
+	cmdtest.CheckEmptyValues(t, new(app).root(), emptyFlags)
 }
 
 func TestAliases(t *testing.T) {

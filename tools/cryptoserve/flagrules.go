@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"cryptoserve/appliance/cmd/cmdutil"
 )
@@ -30,6 +31,23 @@ var emptyFlags = cmdutil.EmptyFlags{
 	"--algorithm", "--derivation", "--encoding", "--environment", "--hash", "--padding", "--purpose",
 	"--usage", "login --tenant", "login --user", "policy create --default", "policy test --application",
 	"sign --format", "verify --format",
+}
+
+// rejectConflictingInputs makes the flags that name an input file, a key or associated data reject a second, different
+// value. The global flags are exempt, because aliases and wrapper scripts set them for their callers to override.
+func rejectConflictingInputs(root *cobra.Command) {
+	cmdutil.Walk(root, func(cmd *cobra.Command) {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			placeholder, _ := pflag.UnquoteUsage(f)
+			isInputFile := placeholder == "file" && !isOutputFlag(f)
+			isKeyOrAAD := slices.Contains([]string{"key", "key-id", "aad"}, f.Name)
+			isGlobal := root.PersistentFlags().Lookup(f.Name) == f
+
+			if (isInputFile || isKeyOrAAD) && !isGlobal {
+				cmdutil.RejectConflictingValues(f)
+			}
+		})
+	})
 }
 
 // formatWords are the values that -o has in tools where it selects a format.

@@ -206,6 +206,7 @@ func (a *app) root() *cobra.Command {
 	addNodeCommand(root)
 	addAliases(root)
 	cmdutil.ApplyFlagRules(root, emptyFlags)
+	rejectConflictingInputs(root)
 	cmdutil.AddJSONFlags(root)
 	return root
 }

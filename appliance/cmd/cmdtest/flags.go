@@ -1,6 +1,7 @@
 package cmdtest
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,7 +14,7 @@ import (
 )
 
 // CheckFlagRules fails the test if a flag of any command reads a leading zero as an octal prefix, or drops a repeated
-// value without a warning. It runs only the PersistentPreRunE of root, and leaves the flags changed.
+// value silently. It runs only the PersistentPreRunE of root, and leaves the flags changed.
 func CheckFlagRules(t *testing.T, root *cobra.Command) {
 	t.Helper()
 	var stderr strings.Builder
@@ -31,7 +32,11 @@ func CheckFlagRules(t *testing.T, root *cobra.Command) {
 			case "duration", "period":
 				first, second = "101h", "102h"
 			}
-			if err := cmd.ParseFlags([]string{"--" + f.Name + "=" + first, "--" + f.Name + "=" + second}); err != nil {
+			err := cmd.ParseFlags([]string{"--" + f.Name + "=" + first, "--" + f.Name + "=" + second})
+			if errors.Is(err, cmdutil.ErrConflictingValues) {
+				return
+			}
+			if err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 			stderr.Reset()

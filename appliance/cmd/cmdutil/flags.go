@@ -27,6 +27,19 @@ type singleValue struct {
 	pflag.Value
 	name  string
 	count int
+
+	last  string // text of the previous occurrence
+	fixed bool   // a later occurrence must have the same text
+}
+
+// ErrConflictingValues is the error of a flag that RejectConflictingValues has changed.
+var ErrConflictingValues = errors.New("the flag was given more than once, with different values; remove one")
+
+// RejectConflictingValues makes a single-value flag reject a second, different value. Call it after ApplyFlagRules.
+func RejectConflictingValues(f *pflag.Flag) {
+	if v, ok := f.Value.(*singleValue); ok {
+		v.fixed = true
+	}
 }
 
 var (
@@ -36,7 +49,12 @@ var (
 
 // Set implements pflag.Value.
 func (v *singleValue) Set(text string) error {
+	if v.fixed && v.count > 0 && text != v.last {
+		return ErrConflictingValues
+	}
 	v.count++
+	v.last = text
+
 	if !integerType.MatchString(v.Type()) {
 		return v.Value.Set(text)
 	}
