@@ -189,6 +189,29 @@ def test_expired_connection(connect: Connect, fake: FakeNode, monkeypatch: pytes
     fake.wait_until(lambda: len(fake.open) == 1)
 
 
+@pytest.mark.parametrize("connect", ["blocking"], indirect=True)
+@pytest.mark.parametrize("phase", ["handshake", "headers", "body"])
+@pytest.mark.parametrize("method", ["encrypt", "encrypt_stream"])
+def test_timeout_from_a_signal_handler(connect: Connect, fake: FakeNode, phase: str, method: str) -> None:
+    """The application's own TimeoutError is neither a poll timeout nor a connection failure."""
+    expired = TimeoutError("job timed out")
+
+    def expire(*_: object) -> None:
+        raise expired
+
+    def interrupt() -> None:
+        fake.wait_until(lambda: fake.hung)
+        signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
+
+    stall(fake, phase)
+    caller = connect(timeout=5)
+    signal.signal(signal.SIGINT, expire)
+    with pytest.raises(TimeoutError) as caught:
+        threading.Thread(target=interrupt).start()
+        caller(method, b"", "context")
+    assert caught.value is expired
+
+
 def test_no_library_retries(connect: Connect, fake: FakeNode) -> None:
     caller = connect()
     fake.on_request = Handler.drop

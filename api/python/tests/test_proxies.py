@@ -3,15 +3,17 @@
 import gzip
 import ipaddress
 import os
+import socket
+import sys
 from contextlib import closing
 from pathlib import Path
-from typing import Callable, Optional
+from typing import Any, Callable, Optional
 
 import pytest
 
-from cryptoserve_appliance import AnswerError, ConnectionFailed, operations, proxies
+from cryptoserve_appliance import AnswerError, ConnectionFailed, nodes, operations, proxies
 
-from .fake_node import RESULT, Caller, FakeNode, FakeProxy, tls_context
+from .fake_node import PATIENCE, RESULT, Caller, FakeNode, FakeProxy, Handler, Server, tls_context
 from .test_advice import issue
 
 Connect = Callable[..., Caller]
@@ -48,11 +50,15 @@ def test_precedence(monkeypatch: pytest.MonkeyPatch) -> None:
     for name, want in (
         ("HTTP_PROXY", None),
         ("ALL_PROXY", proxies.Proxy("http", "proxy", 9, None)),
-        ("https_proxy", proxies.Proxy("http", "proxy", 10, None)),
-        ("HTTPS_PROXY", proxies.Proxy("http", "proxy", 11, None)),
+        ("HTTPS_PROXY", proxies.Proxy("http", "proxy", 10, None)),
+        ("https_proxy", proxies.Proxy("http", "proxy", 11, None)),
     ):
         monkeypatch.setenv(name, f"proxy:{want.port if want else 8}")
         assert proxies.for_node("https://node") == want
+
+    monkeypatch.setenv("NO_PROXY", "other")
+    monkeypatch.setenv("no_proxy", "node")
+    assert proxies.for_node("https://node") is None
 
 
 def test_invalid_proxy(connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -95,6 +101,61 @@ def test_denied_tunnel(connect: Connect, fake: FakeNode, monkeypatch: pytest.Mon
         assert not caught.value.sent
 
         assert connect().encrypt() == b"ok"  # loopback is exempt
+
+
+class PlainProxy(Server):
+    """Responds to a TLS handshake as an HTTP server does."""
+
+    def serve(self, connection: socket.socket) -> None:
+        while connection.recv(1 << 16):
+            connection.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+
+
+def test_proxy_without_tls(connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("cryptoserve_appliance.protocol.FIRST_PAUSE", 0)
+    with closing(PlainProxy()) as proxy:
+        monkeypatch.setenv("HTTPS_PROXY", f"https://user:secret@127.0.0.1:{proxy.port}")
+        with pytest.raises(ConnectionFailed, match=f"proxy 127.0.0.1:{proxy.port}.*HTTPS_PROXY with http://") as caught:
+            connect("https://node.invalid").encrypt()
+    assert "secret" not in str(caught.value)
+
+
+def test_hanging_proxy(connect: Connect, fake: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    fake.freeze()
+    monkeypatch.setenv("HTTPS_PROXY", f"127.0.0.1:{fake.port}")
+    caller = connect("https://node.invalid", timeout=1)
+    caller.client._protocol.nodes._get = lambda *_: None
+    with pytest.raises(ConnectionFailed, match=f"proxy 127.0.0.1:{fake.port}.*check HTTPS_PROXY"):
+        caller.encrypt()
+
+
+@pytest.mark.parametrize("connect", ["asyncio"], indirect=True)
+def test_missing_socksio(connect: Connect, fake: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("cryptoserve_appliance.protocol.FIRST_PAUSE", 0)
+    modules: Any = sys.modules
+    monkeypatch.setitem(modules, "socksio", None)
+    monkeypatch.setenv("HTTPS_PROXY", f"socks5://127.0.0.1:{fake.port}")
+    with pytest.raises(ConnectionFailed, match="pip install socksio.*NO_PROXY"):
+        connect("https://node.invalid").encrypt()
+
+
+def test_size_limit(connect: Connect, fake: FakeNode) -> None:
+    fake.on_request = lambda request: request.reply(b"<html>", 413)
+    with pytest.raises(AnswerError, match="413.*request size limit"):
+        connect().encrypt()
+
+
+def test_user_agent(connect: Connect, fake: FakeNode) -> None:
+    def probed(request: Handler) -> None:
+        fake.requests.append(request.headers)
+        request.reply()
+
+    fake.on_probe = probed
+    caller = connect()
+    caller.encrypt()
+    caller("encrypt_stream", b"", "context")
+    caller.client._runner._get(fake.url, nodes.READY, PATIENCE)
+    assert [headers.get_all("User-Agent") for headers in fake.requests] == [["cryptoserve-python"]] * 3
 
 
 def test_compression(connect: Connect, fake: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:

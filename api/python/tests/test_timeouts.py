@@ -8,8 +8,8 @@ from typing import Any, Callable, List, Optional
 
 import pytest
 
-from cryptoserve_appliance import ConnectionFailed, RateLimitError, calls, files, nodes, silence
-from cryptoserve_appliance.protocol import Answer, Exchange, Pause, Protocol, Steps, Tokens, Turn, Wait
+from cryptoserve_appliance import ConnectionFailed, RateLimitError, ServerError, calls, files, nodes, silence
+from cryptoserve_appliance.protocol import TIMEOUT, Answer, Exchange, Pause, Protocol, Steps, Tokens, Turn, Wait
 from cryptoserve_appliance.request import Request
 from cryptoserve_appliance.tokens import ApplicationTokens
 
@@ -30,6 +30,7 @@ class Simulation:
         self.sent: List[Exchange] = []
         self.probes = 0
         self.queueing = 0.0
+        self.refuses = False
         self.nodes = nodes.Nodes([A], self._probe)
         self.protocol = Protocol(self.nodes, Tokens("token"), 30.0)
         monkeypatch.setattr(time, "monotonic", lambda: self.now)
@@ -57,6 +58,11 @@ class Simulation:
         self.sent.append(todo)
         if self.answer:
             return self.answer
+        if self.refuses:
+            self.now += 1
+            refused = ConnectionFailed("refused", sent=False)
+            refused.__cause__ = ConnectionRefusedError()
+            return refused
         self.now = min(todo.deadline, self.now + todo.read_timeout)
         return ConnectionFailed("no response", sent=True, timed_out=True)
 
@@ -85,15 +91,18 @@ def test_silent_node(simulation: Simulation, call: Any) -> None:
     assert simulation.now == 1030
 
 
-def test_queueing_counts(simulation: Simulation) -> None:
-    """A call that has little time left when its turn comes does not mark the node as down."""
-    simulation.nodes.add([B])
-    simulation.queueing = 29
-    assert simulation.run(READ).timed_out
-    assert simulation.now == 1030 and simulation.nodes.pick() == A
+def test_queueing_does_not_count(simulation: Simulation) -> None:
+    simulation.queueing = 100
+    assert simulation.run(READ).sent
+    assert simulation.now == 1130
 
-    simulation.queueing = 30
-    assert not simulation.run(READ).sent
+
+def test_queued_retry(simulation: Simulation) -> None:
+    simulation.queueing = 100
+    simulation.answer = Answer(503, {})
+    with pytest.raises(ServerError):
+        simulation.run(READ)
+    assert len(simulation.sent) == 4
 
 
 def test_pauses_count(simulation: Simulation) -> None:
@@ -116,11 +125,18 @@ def test_outage(simulation: Simulation) -> None:
     for _ in range(40):
         error = simulation.run(WRITE)
         assert not error.sent and "no node has responded for at least 30 s" in str(error)
+        assert str(error).endswith("the last error was: no response; " + ConnectionFailed.hint)
         simulation.now += 0.25
     assert (len(simulation.sent), simulation.probes, simulation.now) == (1, 10, 1040)
 
     simulation.answer = Answer(200, {}, b"{}")
     assert [simulation.run(WRITE) for _ in range(3)] == [{}] * 3
+
+
+def test_refusals_are_no_outage(simulation: Simulation) -> None:
+    simulation.refuses = True
+    for _ in range(30):
+        assert str(simulation.run(READ)).startswith("refused")
 
 
 def test_one_silent_node_is_no_outage(simulation: Simulation) -> None:
@@ -157,14 +173,29 @@ def test_refresh_is_not_cut_short(simulation: Simulation, expired: Path) -> None
     """A refresh is sent only if it can have the whole timeout, without delaying its call by more than half of it."""
     tokens = ApplicationTokens({"app_name": "app", "environment": ""}, False, [A], expired)
     simulation.protocol.tokens = tokens
-    simulation.queueing = 16
+    simulation.protocol.began = simulation.now - 16
     assert not simulation.run(READ).sent
+    assert tokens._failure is None  # it says nothing about other calls
 
-    tokens._failure = None
-    simulation.queueing = 10
+    simulation.protocol.began = simulation.now - 10
     simulation.run(READ)
-    assert [todo.deadline for todo in simulation.sent] == [1016 + 10 + 30]
+    assert [todo.deadline for todo in simulation.sent] == [1030]
     assert files.read(expired) == {"refresh_token": "refresh"}
+
+
+def test_due_refresh_is_not_starved(simulation: Simulation, expired: Path) -> None:
+    """Neither a long queue nor a call with too little time left postpones a refresh."""
+    tokens = ApplicationTokens({"app_name": "app", "environment": ""}, False, [A], expired)
+    tokens._ends = time.time() + 200
+    simulation.protocol.tokens = tokens
+    simulation.answer = Answer(200, {}, b'{"access_token": "new", "refresh_token": "next"}')
+    simulation.protocol.began = simulation.now - 16
+    simulation.run(READ)
+
+    simulation.protocol.began = None
+    simulation.queueing = 20
+    simulation.run(READ)
+    assert files.read(expired)["refresh_token"] == "next"
 
 
 @pytest.mark.parametrize("coalesce", [False, True])
@@ -203,3 +234,15 @@ def test_trickling_response(connect: Connect, fake: FakeNode) -> None:
     fake.on_request = trickle
     with pytest.raises(ConnectionFailed, match="timed out"):
         connect(timeout=0.2).encrypt()
+
+
+@pytest.mark.parametrize("timeout", ["5", (1, 2), 0, -1, float("nan"), True])
+def test_invalid_timeout(connect: Connect, timeout: Any) -> None:
+    with pytest.raises((TypeError, ValueError), match="timeout must be a positive number of seconds"):
+        connect(timeout=timeout)
+
+
+def test_default_timeout(connect: Connect) -> None:
+    caller = connect(timeout=None)
+    assert caller.encrypt() == b"ok"
+    assert caller.client._protocol.timeout is TIMEOUT

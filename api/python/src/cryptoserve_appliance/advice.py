@@ -29,6 +29,7 @@ TIMEOUT = (
     "or increase the timeout"
 )
 PROXY = "the connection through the proxy failed; check HTTPS_PROXY, or add the server to NO_PROXY"
+PLAIN_PROXY = "the proxy or the node does not use TLS on that port; for a plain proxy, start HTTPS_PROXY with http://"
 ENCODING = "turn off response compression in the proxy between the client and the node"
 VALIDITY = (
     "check the clocks on this host and the node; if both are correct, the certificate must be replaced. To get the "
@@ -45,15 +46,27 @@ def causes(error: Optional[BaseException]) -> Iterator[BaseException]:
         error = error.__cause__ or error.__context__
 
 
+def is_refusal(error: ConnectionFailed) -> bool:
+    """Whether a connection failed because nothing listens on the port."""
+    return not error.timed_out and any(isinstance(cause, ConnectionRefusedError) for cause in causes(error))
+
+
+def route(node: str) -> str:
+    """Names a node, and its proxy if there is one."""
+    proxy = proxies.for_node(node)
+    return f"{node} (through the proxy {proxies.authority(proxy.host, proxy.port)})" if proxy else node
+
+
 def failure(error: BaseException, node: str, trust: Trust, sent: bool, timed_out: bool) -> ConnectionFailed:
     """Converts a transport error to ConnectionFailed or CertificateError."""
     for cause in causes(error):
         if isinstance(cause, ssl.SSLCertVerificationError):
-            text = f"cannot verify the certificate of {node} with {trust.source}: {cause.verify_message}"
+            text = f"cannot verify the certificate of {route(node)} with {trust.source}: {cause.verify_message}"
             return CertificateError(text, sent=False, hint=for_certificate(cause, trust.for_nodes()))
 
-    what = f"the connection to {node} failed before the response was complete" if sent else f"cannot reach {node}"
-    hint = TIMEOUT if timed_out else for_network(error, node, sent)
+    peer = route(node)
+    what = f"the connection to {peer} failed before the response was complete" if sent else f"cannot reach {peer}"
+    hint = for_timeout(node, sent) if timed_out else for_network(error, node, sent)
     return ConnectionFailed(f"{what}: {str(error) or type(error).__name__}", sent=sent, hint=hint, timed_out=timed_out)
 
 
@@ -94,21 +107,29 @@ def _has_only_invalid_cas(trusted: ssl.SSLContext) -> bool:
     return bool(valid) and not any(valid)
 
 
+def for_timeout(node: str, sent: bool) -> str:
+    """Explains a timeout of a request to the base URL ``node``."""
+    return PROXY if not sent and proxies.for_node(node) else TIMEOUT
+
+
 def for_network(error: BaseException, node: str, sent: bool) -> str:
     """Explains any other failure of a connection to the base URL ``node``."""
     if isinstance(error, (httpx.ProxyError, proxies.TunnelError)):
         return PROXY
 
+    proxy = proxies.for_node(node)
     for cause in causes(error):
-        if isinstance(cause, (socket.gaierror, ConnectionRefusedError)) and proxies.for_node(node):
+        if isinstance(cause, (socket.gaierror, ConnectionRefusedError)) and proxy:
             return PROXY
         if isinstance(cause, socket.gaierror):
             return "the hostname cannot be resolved; check the address and this host's DNS settings"
         if isinstance(cause, ConnectionRefusedError):
             return f"nothing accepts connections on that port; {ConnectionFailed.hint}"
         if isinstance(cause, ssl.SSLError) and getattr(cause, "reason", "") in NOT_TLS:
+            if proxy and proxy.scheme == "https":
+                return PLAIN_PROXY
             return "the port serves plain HTTP or another protocol instead of TLS; use the node's API port"
 
     if sent:
         return "the connection was interrupted; check the node's log, and any proxy in front of it"
-    return ConnectionFailed.hint
+    return PROXY if proxy else ConnectionFailed.hint

@@ -39,7 +39,14 @@ class _Connection:
 
     def __init__(self, node: str, trust: Trust) -> None:
         proxy = _proxy(node, trust)
-        self.pool = httpx.AsyncHTTPTransport(verify=trust.for_nodes(), limits=ONE_CONNECTION, proxy=proxy)
+        try:
+            self.pool = httpx.AsyncHTTPTransport(verify=trust.for_nodes(), limits=ONE_CONNECTION, proxy=proxy)
+        except ImportError as error:
+            if proxy is None or proxy.url.scheme != "socks5":
+                raise
+            text = "the async client needs the package socksio for a SOCKS5 proxy"
+            hint = "run 'pip install socksio', or add the server to NO_PROXY"
+            raise ConnectionFailed(text, sent=False, hint=hint) from error
         self.tcp: Any = None  # httpcore's network stream
 
     def shut_down(self) -> None:

@@ -13,13 +13,13 @@ from typing import Any, Iterable, Iterator, List, Optional
 
 import urllib3
 from urllib3.connection import HTTPSConnection
-from urllib3.exceptions import DecodeError, HTTPError
+from urllib3.exceptions import DecodeError, HTTPError, ReadTimeoutError
 from urllib3.util.connection import is_connection_dropped
 
 from . import advice, pools
 from .errors import ConnectionFailed
 from .protocol import Answer, Exchange, check_encoding
-from .sockets import Line, WriteError
+from .sockets import Line, WriteError, is_interrupt
 from .streams import PIECE
 from .tls import Trust
 from .watch import Watch
@@ -96,6 +96,13 @@ def _guarded(source: Iterable[bytes]) -> Iterator[bytes]:
         raise _SourceError(error) from None
 
 
+def _raise_if_interrupt(error: Exception) -> None:
+    """Raises the TimeoutError of a signal handler again, which urllib3 may have wrapped."""
+    cause = error.__context__ if isinstance(error, ReadTimeoutError) else error
+    if cause and is_interrupt(cause):
+        raise cause from None
+
+
 class Transport:
     """The connections of a client. It is safe to share between threads and forked processes."""
 
@@ -144,6 +151,7 @@ class Request:
         except DecodeError as error:
             raise advice.undecodable() from error
         except BROKEN as error:
+            _raise_if_interrupt(error)
             self._close_idle()
             raise self._failure(error) from error
         except ConnectionFailed:
@@ -183,6 +191,7 @@ class Request:
         try:
             yield from self._response.stream(PIECE, decode_content=False)
         except BROKEN as error:
+            _raise_if_interrupt(error)
             raise advice.truncated(error) from error
         self._finish()
 

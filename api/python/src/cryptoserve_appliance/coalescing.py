@@ -13,7 +13,6 @@ import copy
 import functools
 import os
 import threading
-import time
 from dataclasses import dataclass, field
 from typing import Any, Callable, Dict, List, NamedTuple, Optional, Set, Tuple, Union
 
@@ -45,7 +44,7 @@ class Lane(NamedTuple):
 class _Call:
     """A queued call."""
 
-    protocol: Protocol  # with this call's deadline
+    protocol: Protocol
     item: Item = field(repr=False)
     wake: Any  # a threading.Event or an asyncio.Future
     outcome: Any = field(default=None, repr=False)  # a result, an error, or None if the caller must send the item alone
@@ -58,7 +57,7 @@ def alone(protocol: Protocol, lane: Lane, item: Item) -> Steps[Any]:
 
 
 def _together(lane: Lane, batch: List[_Call]) -> Steps[None]:
-    """Sends queued calls in one request, with the deadline of the oldest, and sets their outcomes."""
+    """Sends queued calls in one request, whose timeout starts now, and sets their outcomes."""
     protocol = batch[0].protocol
     items = [call.item for call in batch]
     outcomes: List[Any]
@@ -69,9 +68,6 @@ def _together(lane: Lane, batch: List[_Call]) -> Steps[None]:
             outcomes = yield from batches.request(protocol, BATCH[lane.operation], lane.shared(), items, dict)
     except (ConnectionFailed, UnavailableError, AuthenticationError) as error:  # no item can cause these
         outcomes = [copy.copy(error) for _ in batch]  # callers must not share a traceback
-        now = time.monotonic()
-        if now >= protocol.deadline:  # a call that has time left continues alone
-            outcomes = [outcome if now >= call.protocol.deadline else None for call, outcome in zip(batch, outcomes)]
     except CryptoServeError as error:
         # A limit or policy that rejects the batch may still allow some of its calls.
         outcomes = [error] if len(batch) == 1 else []

@@ -8,6 +8,7 @@ from email.utils import parsedate_to_datetime
 from typing import Any, ClassVar, Dict, List, Mapping, Optional, Tuple, Type
 
 LONGEST_TEXT = 1024
+PROXY_SIZE_LIMIT = "a proxy in front of the node rejected the request as too large; raise its request size limit"
 
 
 class CryptoServeError(Exception):
@@ -326,7 +327,8 @@ def problem(
         error.status_code = status
         error.retryable, error.reason = document.get("retryable") is True, reason
     else:
-        error = (ServerError if status >= 500 else AnswerError)(text, status_code=status)
+        hint = PROXY_SIZE_LIMIT if status == 413 else ""
+        error = (ServerError if status >= 500 else AnswerError)(text, hint=hint, status_code=status)
         error.retryable = status in (502, 503, 504)
     error.request_id, error.fields, error.retry_after = request_id, fields, _seconds(headers.get("retry-after", ""))
     return error

@@ -67,7 +67,7 @@ class Nodes:
         self._verified: Dict[str, bool] = {}  # whether a learned node passed its last probe and has not failed since
         self._get = get
         self.silence = Silence()
-        self._next_survey = 0.0
+        self._last_survey = float("-inf")
         self.probed = len(addresses) < 2
         self._down: Dict[str, Tuple[bool, float]] = {}  # whether the node is unresponsive, and when it last failed
         self._next_probe: Dict[str, float] = {}
@@ -173,11 +173,11 @@ class Nodes:
         """Asks every node for any response. It shares no earlier probe, whose packets may have been dropped."""
         return [background(functools.partial(self._responds, node)) for node in self.addresses + self.learned]
 
-    def survey_if_silent(self, since: float) -> None:
-        """Starts a survey if no node has responded since the given monotonic time, at most once per PROBE_INTERVAL."""
+    def survey_if_silent(self, seconds: float) -> None:
+        """Starts a survey if there has been neither a response nor a survey for that long."""
         now = time.monotonic()
-        if now >= self._next_survey and self.silence.last_response < since:
-            self._next_survey = now + PROBE_INTERVAL
+        if now - max(self._last_survey, self.silence.last_response) >= seconds:
+            self._last_survey = now
             self.survey()
 
     def _responds(self, node: str) -> bool:

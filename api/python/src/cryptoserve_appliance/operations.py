@@ -338,9 +338,8 @@ class Operations:
     def _send(self, lane: Lane, item: Item) -> Steps[Any]:
         """Encrypts or decrypts one item on a node, together with concurrent calls if coalescing is enabled."""
         if self.coalescer and batches.size_of(item) <= coalescing.MAX_CALL_BYTES:
-            protocol = self.protocol.timed()
-            yield from protocol.admit()
-            return (yield Delegate(functools.partial(self.coalescer.submit, protocol, lane, item)))
+            yield from self.protocol.admit()
+            return (yield Delegate(functools.partial(self.coalescer.submit, self.protocol, lane, item)))
         return (yield from coalescing.alone(self.protocol, lane, item))
 
     def _whole(self, act: str, data: bytes, context: str, associated_data: Optional[bytes]) -> Steps[Answer]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import itertools
 import json
 import math
+import numbers
 import random
 import time
 from concurrent.futures import Future
@@ -32,6 +33,7 @@ LONGEST_PAUSE = 5.0  # seconds; a longer Retry-After fails the call
 CONNECT_TIMEOUT = 10.0
 KEYGEN_TIMEOUT = 1800.0  # seconds; the node enforces the deadline of the HSM's profile, which is shorter
 TRIAL_WAIT = 0.8  # seconds that a call waits for any response during an outage
+USER_AGENT = "cryptoserve-python"
 AWAY = (502, 503, 504)
 DATA_PATH = "/api/v1/crypto/"
 REFRESH_PATH = calls.refresh({"refresh_token": ""}).path
@@ -42,6 +44,19 @@ class DefaultTimeout(float):
 
 
 TIMEOUT: float = DefaultTimeout(30.0)
+
+
+def checked_timeout(timeout: object) -> float:
+    """Validates a client's ``timeout`` argument. None selects the default."""
+    if timeout is None or timeout is TIMEOUT:
+        return TIMEOUT
+
+    message = f"timeout must be a positive number of seconds, or None for the default, not {timeout!r}"
+    if isinstance(timeout, bool) or not isinstance(timeout, numbers.Real):
+        raise TypeError(message)
+    if not float(timeout) > 0:  # also rejects NaN
+        raise ValueError(message)
+    return float(timeout)
 
 
 @dataclass
@@ -61,6 +76,8 @@ class Exchange:
     connect_timeout: float = math.inf
     read_timeout: float = math.inf
     write_timeout: float = math.inf
+    outage_after: float = math.inf  # seconds of silence that make an outage
+    unobserved: float = 0.0  # seconds for which the client itself was stalled; set by Watch
 
     @property
     def node(self) -> str:
@@ -105,13 +122,11 @@ class Wait:
 
 @dataclass
 class Turn:
-    """A step that waits until the client's concurrency limit admits another request, and reports whether it did.
+    """A step that waits until the client's concurrency limit admits another request.
 
     The turn lasts until an Exchange with ``ends_turn`` is complete. The token and the node are chosen during the turn,
-    so that they cannot become stale while the call is queued.
+    so that they cannot become stale while the call is queued. The wait does not count toward the timeout.
     """
-
-    deadline: float
 
 
 @dataclass
@@ -178,6 +193,10 @@ class Protocol:
         """The monotonic time at which the running timeout expires."""
         return math.inf if self.began is None else self.began + self.timeout
 
+    def can_refresh(self) -> bool:
+        """Whether half of the timeout is left. A refresh is never cut short; see _set_limits."""
+        return self.began is None or time.monotonic() - self.began < self.timeout / 2
+
     def pause(self, seconds: float, cause: str) -> Steps[None]:
         """Pauses while a call waits for ``cause``. Raises ConnectionFailed after the deadline."""
         self._check_deadline(cause)
@@ -212,6 +231,15 @@ class Protocol:
             return
         if not (silence.trial_due() and (yield self._wait(self.nodes.survey(), TRIAL_WAIT))):
             raise silence.error(self.timeout)
+
+    def _take_turn(self) -> Steps[None]:
+        """Waits for a turn with the timeout suspended, and fails if an outage has begun meanwhile."""
+        queued_at = time.monotonic()
+        yield Turn()
+        if self.began is not None:
+            self.began += time.monotonic() - queued_at
+
+        yield from self.admit()
 
     def call(self, request: Request[A], token: str = "") -> Steps[A]:
         """Sends a request and decodes the response. ``token`` overrides the token source."""
@@ -252,20 +280,20 @@ class Protocol:
         queued = own_token and not stream
         reads = request.method == "GET" and request.authenticated
         watched = request.repeatable and not stream and (reads or path.startswith(DATA_PATH) or path == READY)
-        headers = {**headers, "Accept-Encoding": "identity"}
+        headers = {**headers, "User-Agent": USER_AGENT, "Accept-Encoding": "identity"}
         refused, avoid = False, ""
         failure: Optional[CryptoServeError] = None
         for tries in itertools.count(1):
             yield from self.admit()
-            if queued and not (yield Turn(self.deadline)):
-                raise failure or self._expired("other calls (max_concurrency)")
+            if queued:
+                yield from self._take_turn()
             shown = (yield from self.tokens.token(self)) if own_token else token
             if request.authenticated and shown:  # there is no token if a client certificate is used
                 headers = {**headers, "Authorization": "Bearer " + shown}
             node = yield from self._pick(avoid, check=stream or path == REFRESH_PATH)
-            needed = self.timeout / 2 if path == REFRESH_PATH else 0.0  # see _set_limits
-            if time.monotonic() + needed >= self.deadline:
-                raise failure or self._expired("a node, a token or other calls")
+            has_time = self.can_refresh() if path == REFRESH_PATH else time.monotonic() < self.deadline
+            if not has_time:
+                raise failure or self._expired("a node or a token")
 
             last = tries >= max(ATTEMPTS, len(self.nodes.usable()) + 1)
             watch = watched and not last and (self.nodes.has_alternative(node) or bool(self.nodes.learned))
@@ -335,6 +363,7 @@ class Protocol:
         else:
             todo.deadline = self.deadline
 
+        todo.outage_after = self.timeout
         todo.connect_timeout = min(CONNECT_TIMEOUT, self.timeout)
         if self.nodes.has_alternative(todo.node):  # leave time to fail over
             todo.connect_timeout = min(CONNECT_TIMEOUT, self.timeout / 2)
@@ -349,9 +378,9 @@ class Protocol:
             self.nodes.silence.heard()
             raise
         except ConnectionFailed as error:
-            # A stream that breaks after a long upload does not show that the node was silent throughout.
-            silent_throughout = todo.deadline < math.inf or error.timed_out
-            self.nodes.silence.failed(todo.node, began if silent_throughout else time.monotonic(), error)
+            self.nodes.silence.failed(todo.node, error)
+            if not advice.is_refusal(error):  # a refusal occupies no worker, and its error names the cause
+                self.nodes.silence.extend(started + todo.unobserved)
             raise
         finally:
             if todo.deadline == math.inf:  # the duration of such an attempt does not count toward the timeout
@@ -362,21 +391,33 @@ class Protocol:
     def _wait(self, probes: Collection[Future[bool]], seconds: float = math.inf) -> Wait:
         return Wait(probes, min(self.deadline, time.monotonic() + seconds))
 
+    def _await_probes(self, probes: Collection[Future[bool]], seconds: float = math.inf) -> Steps[Any]:
+        """Returns the first probe that succeeds, or None. A wait without any response counts toward an outage."""
+        started = time.monotonic()
+        first = yield self._wait(probes, seconds)
+
+        if probes and self.nodes.silence.last_response < started:
+            earliest = time.monotonic() - nodes.READY_TIMEOUT  # a longer wait may be a stall of the client
+            self.nodes.silence.extend(max(started, earliest))
+        return first
+
     def _leave(self, node: str, unresponsive: bool = False) -> Steps[bool]:
         """Marks a node as down, and returns whether another node is up."""
         if not self.nodes.failed(node, unresponsive) and self.nodes.learned:
-            yield self._wait(self.nodes.search(), nodes.LEARNED_WAIT)
+            yield from self._await_probes(self.nodes.search(), nodes.LEARNED_WAIT)
         return self.nodes.has_alternative(node)
 
     def _pick(self, avoid: str, check: bool) -> Steps[str]:
         """Chooses a node. ``check`` first probes its liveness, for a request that cannot be abandoned once sent."""
         if probes := self.nodes.first_probes():
-            if first := (yield self._wait(probes)):
+            if first := (yield from self._await_probes(probes)):
                 self.nodes.prefer(probes[first])
 
         node = self.nodes.pick(avoid)
         for _ in self.nodes.addresses if check else ():
-            if not self.nodes.has_alternative(node) or (yield self._wait([self.nodes.probe_liveness(node)])):
+            if not self.nodes.has_alternative(node) or (
+                yield from self._await_probes([self.nodes.probe_liveness(node)])
+            ):
                 break
             node = self.nodes.pick(avoid)
         return node

@@ -1,9 +1,8 @@
-"""Selects the proxy for a node, by the rules of Go's net/http."""
+"""Selects the proxy for a node, from the variables that urllib reads. NO_PROXY matches as in Go's net/http."""
 
 from __future__ import annotations
 
 import ipaddress
-import os
 import re
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -63,16 +62,14 @@ def for_node(node: str) -> Optional[Proxy]:
     host, port = endpoint(node)
     if is_loopback(host):
         return None
-    if any(_matches(entry.strip(), host, port) for entry in _variable("NO_PROXY").lower().split(",")):
+
+    # Lowercase variables take precedence. Without any, these are the system settings of Windows and macOS.
+    settings = getproxies()
+    if any(_matches(entry.strip(), host, port) for entry in settings.get("no", "").lower().split(",")):
         return None
 
-    # Without any variable, getproxies returns the system settings of Windows and macOS.
-    url = _variable("HTTPS_PROXY") or _variable("ALL_PROXY") or getproxies().get("https")
+    url = settings.get("https", "").strip() or settings.get("all", "").strip()
     return _parse(url) if url else None
-
-
-def _variable(name: str) -> str:
-    return (os.environ.get(name) or os.environ.get(name.lower()) or "").strip()
 
 
 def _matches(entry: str, host: str, port: int) -> bool:

@@ -11,7 +11,7 @@ from typing import Any, AsyncIterator, Callable, Iterator, Optional, TypeVar
 from . import async_http, blocking_http, nodes, pools
 from .errors import AnswerError, CertificateError, ConnectionFailed
 from .files import Place
-from .protocol import Answer, Delegate, Exchange, Pause, Steps, Turn, Wait
+from .protocol import USER_AGENT, Answer, Delegate, Exchange, Pause, Steps, Turn, Wait
 from .tls import Certificate, Trust
 from .watch import Watch
 
@@ -30,7 +30,8 @@ class _Runner:
         self.nodes.learned = [node for node in place.learned if node not in place.nodes]
 
     def _get(self, node: str, path: str, timeout: float) -> Optional[int]:
-        todo = Exchange("GET", node + path, {}, connect_timeout=timeout, read_timeout=timeout, write_timeout=timeout)
+        todo = Exchange("GET", node + path, {"User-Agent": USER_AGENT})
+        todo.connect_timeout = todo.read_timeout = todo.write_timeout = timeout
         probed_often = len(self.nodes.addresses) + len(self.nodes.learned) > 1
         try:
             return self._probes.send(Watch(todo), keep=1 if probed_often else 0).status
@@ -65,7 +66,7 @@ class Blocking(_Runner):
 
     def _do(self, todo: Any) -> Any:
         if isinstance(todo, Turn):
-            return True
+            return None
         if isinstance(todo, Pause):
             return time.sleep(todo.seconds)
         if isinstance(todo, Delegate):
@@ -79,6 +80,7 @@ class Blocking(_Runner):
         try:
             return self._transport.send(watch)
         except ConnectionFailed:
+            watch.observe()
             raise
         except BaseException:
             watch.interrupted()
@@ -124,8 +126,8 @@ class Awaiting(_Runner):
             todo = next(steps)
             while True:
                 if isinstance(todo, Turn):
-                    has_turn = has_turn or await limit.acquire(todo.deadline)
-                    todo = steps.send(has_turn)
+                    has_turn = has_turn or await limit.acquire()
+                    todo = steps.send(None)
                     continue
                 resume: Callable[[Any], Any] = steps.send
                 try:
@@ -156,6 +158,9 @@ class Awaiting(_Runner):
         watch = Watch(todo, self.nodes)
         try:
             return await self._transport.send(watch)
+        except ConnectionFailed:
+            watch.observe()
+            raise
         except asyncio.CancelledError:
             watch.interrupted()
             raise

@@ -27,7 +27,7 @@ from .files import Name
 from .forms import AsyncCiphertextSource, CiphertextSource
 from .operations import Operations
 from .output import save, save_async
-from .protocol import TIMEOUT, Protocol, Steps, Tokens
+from .protocol import TIMEOUT, Protocol, Steps, Tokens, checked_timeout
 from .request import Request, reject_empty
 from .run import CONCURRENCY, Awaiting, Blocking
 from .sealing import Keys
@@ -86,7 +86,7 @@ class _Connected:
         token: Optional[str] = None,
         *,
         ca: Optional[str] = None,
-        timeout: float = TIMEOUT,
+        timeout: Optional[float] = TIMEOUT,
         cert: Optional[Certificate] = None,
         max_concurrency: int = CONCURRENCY,
     ) -> None:
@@ -107,14 +107,19 @@ class _Connected:
         self._protocol.nodes.discovers = len(nodes) != 1  # a single explicit URL selects one particular node
 
     def _connect(
-        self, place: files.Place, tokens: Tokens, timeout: float, cert: Optional[Certificate], max_concurrency: int
+        self,
+        place: files.Place,
+        tokens: Tokens,
+        timeout: Optional[float],
+        cert: Optional[Certificate],
+        max_concurrency: int,
     ) -> None:
         if max_concurrency < 1:
             raise ValueError("max_concurrency must be at least 1")
         self._runner = self._kind(place, cert, max_concurrency)
         self._servers = tuple(place.nodes)
         _clients[id(self)] = self
-        self._protocol = Protocol(self._runner.nodes, tokens, timeout)
+        self._protocol = Protocol(self._runner.nodes, tokens, checked_timeout(timeout))
 
 
 def _variable_token() -> Tokens:
@@ -199,7 +204,7 @@ class _Application(_Connected):
         cache_size: int = 100,
         *,
         ca: Optional[str] = None,
-        timeout: float = TIMEOUT,
+        timeout: Optional[float] = TIMEOUT,
         token_file: Optional[Name] = None,
         cert: Optional[Certificate] = None,
         max_concurrency: int = CONCURRENCY,
@@ -325,7 +330,8 @@ class CryptoServe(_Application, Client):
 class AsyncCryptoServe(_Application, AsyncClient):
     """The asyncio version of CryptoServe. It registers the application on first use or in ``async with``.
 
-    At most ``max_concurrency`` requests, and as many file operations, run at a time. Further calls wait in order.
+    At most ``max_concurrency`` requests, and as many file operations, run at a time. Further calls wait in order,
+    which does not count toward ``timeout``.
     """
 
     async def __aenter__(self: Any) -> Any:

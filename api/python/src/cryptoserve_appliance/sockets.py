@@ -29,10 +29,35 @@ A = TypeVar("A")
 
 CONNECTING = (errno.EINPROGRESS, errno.EWOULDBLOCK, errno.EINTR)
 MAX_PROXY_RESPONSE = 64 << 10
+CLOCK_RESOLUTION = time.get_clock_info("monotonic").resolution
 
 
 class WriteError(OSError):
     """The peer closed the connection during a write."""
+
+
+class _Expired(socket.timeout):
+    """A wait has reached its limit."""
+
+
+class _NotReady(Exception):
+    """An operation has reached the watch's next check, and can be resumed."""
+
+
+def is_interrupt(error: Optional[BaseException]) -> bool:
+    """Whether an error is a timeout that neither this module nor the kernel raised, but a signal handler."""
+    return isinstance(error, (socket.timeout, TimeoutError)) and not error.errno and not isinstance(error, _Expired)
+
+
+def _poll(timeout: float, operation: Callable[..., A], *args: Any) -> A:
+    """Runs an operation on a socket that has the given timeout. Raises _NotReady if that elapses."""
+    end = time.monotonic() + timeout - CLOCK_RESOLUTION
+    try:
+        return operation(*args)
+    except socket.timeout as error:
+        if error.errno or time.monotonic() < end:  # raised by the kernel or a signal handler
+            raise
+    raise _NotReady
 
 
 class Line:
@@ -74,15 +99,14 @@ class Line:
             self._socket.close()
 
     def wait(self, operation: Callable[[float], A], limit: float) -> A:
-        """Repeats an operation while it times out, for up to ``limit`` seconds. Its argument is its timeout."""
+        """Repeats an operation while it is not ready, for up to ``limit`` seconds. Its argument is its timeout."""
         end = min(time.monotonic() + limit, self._connect_by)
         while (left := end - time.monotonic()) > 0:
             try:
                 return operation(min(self.watch.check(), left))
-            except socket.timeout as error:
-                if error.errno or "timed out" not in str(error):  # raised by the kernel or a signal handler
-                    raise
-        raise socket.timeout("timed out")
+            except _NotReady:
+                continue
+        raise _Expired("timed out")
 
     def _dial(self, host: str, port: int) -> None:
         self._connect_by = math.inf
@@ -99,16 +123,16 @@ class Line:
                 if code:
                     raise OSError(code, os.strerror(code))
                 return
-            except OSError:
+            except OSError as error:
                 self.close()
-                if count == len(addresses):
+                if count == len(addresses) or is_interrupt(error):
                     raise
 
     def _connect_result(self, seconds: float) -> int:
         with selectors.DefaultSelector() as selector:
             selector.register(self._socket, selectors.EVENT_WRITE)
             if not selector.select(seconds):
-                raise socket.timeout("timed out")
+                raise _NotReady
         return int(self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
 
     def _resolve(self, host: str, port: int) -> List[Any]:
@@ -120,7 +144,7 @@ class Line:
 
         def result(seconds: float) -> List[Any]:
             if not futures.wait([pending], seconds).done:
-                raise socket.timeout("timed out")
+                raise _NotReady
             return pending.result()
 
         return self.wait(result, self.watch.todo.connect_timeout)
@@ -131,7 +155,7 @@ class Line:
 
         def handshake(seconds: float) -> None:
             secured.settimeout(seconds)
-            secured.do_handshake()
+            _poll(seconds, secured.do_handshake)
 
         self.wait(handshake, math.inf)
         return secured
@@ -173,11 +197,14 @@ class Stream:
         return bytes(buffer[: self.recv_into(buffer)])
 
     def _wait(self, operation: Callable[[Any], int], buffer: Any, limit: float) -> int:
+        if isinstance(self._socket, SSLTransport):  # the stream beneath it waits
+            return operation(buffer)
+
         def attempt(seconds: float) -> int:
             if not seconds / 2 <= self._timeout <= seconds:  # a shorter wait is harmless, and saves a system call
                 self._timeout = seconds * 0.9
                 self._socket.settimeout(self._timeout)
-            return operation(buffer)
+            return _poll(self._timeout, operation, buffer)
 
         return self._line.wait(attempt, limit)
 

@@ -148,6 +148,9 @@ class ApplicationTokens(Tokens):
             now = time.time()
             if self._read_only or now < self._due or now < min(self._ends, self._not_again):
                 return
+            has_time = protocol.can_refresh()
+            if now < self._ends and not has_time:
+                return  # the next call refreshes the token
             if renewing.acquire(blocking=False):
                 break
             if now < self._ends:
@@ -159,7 +162,8 @@ class ApplicationTokens(Tokens):
             self._failure = None
             yield from self._renew(protocol)
         except CryptoServeError as failure:
-            self._failure = failure
+            if has_time:  # otherwise the failure is this call's alone
+                self._failure = failure
             if time.time() >= self._ends:
                 raise
             self._due = self._ends - RENEW_BEFORE  # the token is still valid for its listed contexts

@@ -13,6 +13,7 @@ from .protocol import Exchange
 
 PROBE_POLL = 0.02  # seconds between checks of a pending liveness probe
 LONGEST_WAIT = 60.0  # seconds; sockets and timers need a finite value
+CHECKS = 8  # the minimum number of checks per timeout
 
 
 class Watch:
@@ -26,23 +27,34 @@ class Watch:
         self._began = time.monotonic()
         self._probe: Optional[Future[bool]] = None
         self._next_probe = self._began + nodes.SLOW if todo.watched else math.inf
+        self._interval = min(todo.outage_after / CHECKS, LONGEST_WAIT)
+        self._observed = self._began
         # A slow request alone must not count as an outage, so all nodes are probed before it times out.
-        self._survey_at = self._began + min(todo.deadline - self._began, todo.read_timeout) / 2
+        self._surveys_from = self._began + todo.outage_after / 2
 
     def check(self) -> float:
         """Returns the seconds until the next check. Raises ConnectionFailed if the request must be abandoned."""
-        now = time.monotonic()
+        now = self.observe()
         if now >= self.todo.deadline:
             raise self._abandoned("did not respond before the timeout")
         if self._cluster is None:
             return min(self.todo.deadline - now, LONGEST_WAIT)
 
-        if now >= self._survey_at:
-            self._survey_at = math.inf
-            self._cluster.survey_if_silent(self._began)
+        if now >= self._surveys_from:
+            self._cluster.survey_if_silent(self.todo.outage_after / 2)
         if now >= self._next_probe:
             self._check_node(self._cluster, now)
-        return min(self.todo.deadline, self._survey_at, self._next_probe, now + LONGEST_WAIT) - now
+        return min(self.todo.deadline, self._next_probe, now + self._interval) - now
+
+    def observe(self) -> float:
+        """Returns the monotonic time, and records any stall since the last call.
+
+        While the event loop is blocked or the process is suspended, a response would go unnoticed.
+        """
+        now = time.monotonic()
+        self.todo.unobserved += max(0.0, now - self._observed - 2 * self._interval)
+        self._observed = now
+        return now
 
     @property
     def queue_deadline(self) -> float:
@@ -75,8 +87,9 @@ class Watch:
         self._next_probe = now + nodes.SLOW
 
     def responded(self) -> None:
-        """Notes that the response has started, so that a pause in its body starts no survey."""
-        self._survey_at = math.inf
+        """Notes that the response has started. A pause in the body of a stream starts no survey."""
+        if self.todo.stream:
+            self._surveys_from = math.inf
 
     def interrupted(self) -> None:
         """Notes that the caller gave up. Callers with short deadlines must also leave an unresponsive node."""
@@ -84,4 +97,6 @@ class Watch:
             self._cluster.probe_liveness(self.todo.node)
 
     def _abandoned(self, reason: str) -> ConnectionFailed:
-        return ConnectionFailed(f"{self.todo.node} {reason}", sent=self.sent, hint=advice.TIMEOUT, timed_out=True)
+        node = self.todo.node
+        hint = advice.for_timeout(node, self.sent)
+        return ConnectionFailed(f"{advice.route(node)} {reason}", sent=self.sent, hint=hint, timed_out=True)
