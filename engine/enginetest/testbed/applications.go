@@ -228,3 +228,6 @@ func (a *AppFixture) ContainUser(user *rbac.Subject, in incidents.UserIncident) 
 }
 
 var PinnedCertificate = applications.ApplicationKey{Certificate: []byte(strings.Repeat("c", 32))}
+
+// JustRead is the applications.ApplicationChange.IsCurrent of a caller who has just read the application.
+func JustRead(*entity.Application) bool { return true }

@@ -93,7 +93,7 @@ func TestOnlyAnAdministratorExtendsAGrantToNamedKeys(t *testing.T) {
 		{"a developer narrows it", a.Developer, decrypt, false, entity.CoversAll},
 		{"a developer widens it", a.Developer, repeated, false, entity.CoversDecrypt},
 	} {
-		change := applications.ApplicationChange{Description: step.name, Grants: []entity.Grant{step.grant}, IsCurrent: justRead}
+		change := applications.ApplicationChange{Description: step.name, Grants: []entity.Grant{step.grant}, IsCurrent: testbed.JustRead}
 		_, err := a.Engine.Applications.ChangeApplication(t.Context(), testbed.CallOf(step.by), a.Mine.ID, change)
 		if (err != nil) != step.rejected {
 			t.Fatalf("%s: %v", step.name, err)

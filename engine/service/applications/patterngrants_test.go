@@ -55,11 +55,8 @@ func (w *grantFixture) newPayApplication(name string) {
 	w.App = app
 }
 
-// justRead stands for the revision of a caller who has just read the application.
-func justRead(*entity.Application) bool { return true }
-
 func (w *grantFixture) change(by *rbac.Subject, c applications.ApplicationChange) error {
-	c.IsCurrent = justRead
+	c.IsCurrent = testbed.JustRead
 	return testbed.ErrorOf(w.Engine.Applications.ChangeApplication(w.T.Context(), testbed.CallOf(by), w.App.ID, c))
 }
 

@@ -47,7 +47,7 @@ func (e *earlierGrant) finalize() {
 
 func (e *earlierGrant) change(by *rbac.Subject, decrypt bool, coverage entity.KeyCoverage) error {
 	grant := entity.Grant{Context: "open", Encrypt: true, Decrypt: decrypt, NamedKeys: coverage}
-	change := applications.ApplicationChange{Grants: []entity.Grant{grant}, IsCurrent: justRead}
+	change := applications.ApplicationChange{Grants: []entity.Grant{grant}, IsCurrent: testbed.JustRead}
 	return testbed.ErrorOf(e.Engine.Applications.ChangeApplication(e.T.Context(), testbed.CallOf(by), e.app.ID, change))
 }
 

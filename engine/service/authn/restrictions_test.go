@@ -137,6 +137,7 @@ func TestDeveloperCannotChangePolicyInput(t *testing.T) {
 	t.Parallel()
 	a := testbed.NewAppFixture(t)
 	change := func(by *rbac.Subject, in applications.ApplicationChange) error {
+		in.IsCurrent = testbed.JustRead
 		return testbed.Second(a.Engine.Applications.ChangeApplication(t.Context(), testbed.CallOf(by), a.Mine.ID, in))
 	}
 	open, closed := testbed.FullGrants("open"), testbed.FullGrants("open", "closed")

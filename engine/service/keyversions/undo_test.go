@@ -30,7 +30,8 @@ func TestInvariant17BlockingAKeyNeedsApprovalOrCanBeUndone(t *testing.T) {
 		Revision: 1, Approvals: []entity.ApprovalRule{{Act: entity.ActionDestroyKey, Approvers: 1}},
 	}})
 	grant := func(c *usecase.Call, grants ...entity.Grant) error {
-		return testbed.ErrorOf(e.Applications.ChangeApplication(ctx, c, app.ID, applications.ApplicationChange{Grants: grants}))
+		change := applications.ApplicationChange{Grants: grants, IsCurrent: testbed.JustRead}
+		return testbed.ErrorOf(e.Applications.ChangeApplication(ctx, c, app.ID, change))
 	}
 	decrypts := func() bool {
 		return testbed.ErrorOf(e.Encryption.Decrypt(ctx, call(), &encryption.DecryptRequest{Context: "orders", Ciphertext: sealed.Ciphertext})) == nil
