@@ -104,6 +104,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/StreamContext"
         - $ref: "#/components/parameters/StreamAssociatedData"
+        - $ref: "#/components/parameters/StreamDuplex"
       requestBody:
         required: true
         content:
@@ -162,6 +163,7 @@ paths:
         - $ref: "#/components/parameters/RequestID"
         - $ref: "#/components/parameters/StreamContext"
         - $ref: "#/components/parameters/StreamAssociatedData"
+        - $ref: "#/components/parameters/StreamDuplex"
         - $ref: "#/components/parameters/StreamRange"
       requestBody:
         required: true
@@ -184,6 +186,7 @@ paths:
             X-Algorithm: { $ref: "#/components/headers/StreamAlgorithm" }
             X-Format: { $ref: "#/components/headers/StreamFormat" }
             X-Rewrap: { $ref: "#/components/headers/StreamRewrap" }
+            X-Plaintext-Length: { $ref: "#/components/headers/StreamPlaintextLength" }
             X-Warning: { $ref: "#/components/headers/StreamWarning" }
             X-Stream-Status: { $ref: "#/components/headers/StreamStatus" }
           content:
@@ -207,6 +210,7 @@ paths:
             X-Algorithm: { $ref: "#/components/headers/StreamAlgorithm" }
             X-Format: { $ref: "#/components/headers/StreamFormat" }
             X-Rewrap: { $ref: "#/components/headers/StreamRewrap" }
+            X-Plaintext-Length: { $ref: "#/components/headers/StreamPlaintextLength" }
             X-Warning: { $ref: "#/components/headers/StreamWarning" }
           content:
             application/octet-stream:
@@ -9695,6 +9699,13 @@ components:
       in: header
       description: Associated data for a stream. Decryption requires the same value.
       schema: { $ref: "#/components/schemas/Binary" }
+    StreamDuplex:
+      name: X-Duplex
+      in: header
+      description: >-
+        Announces that the client sends the whole stream before it reads the response. The node then buffers the upload
+        without first waiting one second for the client to read.
+      schema: { type: string, enum: [half] }
     StreamRange:
       name: Range
       in: header
@@ -9744,6 +9755,9 @@ components:
     StreamAlgorithm:
       description: The stream's algorithm.
       schema: { type: string }
+    StreamPlaintextLength:
+      description: The length of the whole plaintext in bytes, if the node knows it when the response starts.
+      schema: { type: string, pattern: "^[0-9]+$" }
     StreamFormat:
       description: The stream's ciphertext format.
       schema: { type: string, pattern: "^[1-4]$" }

@@ -30,9 +30,11 @@ import (
 const (
 	octetStream = "application/octet-stream"
 
-	associatedDataHeader = "X-Associated-Data"
-	receiptHeader        = "Audit-Receipt"
-	streamStatusHeader   = "X-Stream-Status"
+	associatedDataHeader  = "X-Associated-Data"
+	duplexHeader          = "X-Duplex"
+	plaintextLengthHeader = "X-Plaintext-Length"
+	receiptHeader         = "Audit-Receipt"
+	streamStatusHeader    = "X-Stream-Status"
 )
 
 // Header values of all streams.
@@ -90,6 +92,7 @@ func (x *exchange) runStream(
 	t.body = conn.ReadAhead{
 		Source: x.r.Body, Store: x.server.spool, Pool: x.server.spoolQuota, Owner: x.call.Caller(),
 		OnProgress: t.extendDeadlines, SetWriteTimeout: t.setWriteTimeout,
+		HalfDuplex: x.r.Header.Get(duplexHeader) == "half",
 	}
 	defer t.body.Stop(func() { _ = t.control.SetReadDeadline(time.Unix(1, 0)) })
 	x.transfer = t
@@ -255,6 +258,9 @@ func (t *transfer) begin(info encryption.StreamInfo) (io.Writer, error) {
 	h["X-Format"] = []string{strconv.Itoa(info.Format)}
 	if t.decrypts {
 		h["X-Rewrap"] = []string{strconv.FormatBool(info.Rewrap)}
+	}
+	if t.decrypts && info.Total >= 0 {
+		h[plaintextLengthHeader] = []string{strconv.FormatInt(info.Total, 10)}
 	}
 	if len(info.Warnings) > 0 {
 		h["X-Warning"] = info.Warnings

@@ -20,6 +20,8 @@ from .test_advice import KEYS, issue
 
 PATIENCE = 60  # seconds; only a failing test waits that long
 RESULT = b'{"ciphertext": "b2s=", "status": "ok"}'  # encrypt returns b"ok"
+STREAM_HEADERS = {"Content-Type": "application/octet-stream", "X-Key-Id": "key", "X-Algorithm": "A", "X-Format": "4"}
+EMPTY_STREAM = b'\x00\x0d{"seg":65536}' + bytes(56)  # has the length of an encrypted b""
 
 
 def tls_context(directory: Path, address: str) -> ssl.SSLContext:
@@ -90,7 +92,7 @@ class Handler(BaseHTTPRequestHandler):
     server: Any
 
     def do_GET(self) -> None:
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.body = self._read_body()
         node = self.server
         if self.path == nodes.READY:
             node.on_probe(self)
@@ -99,6 +101,16 @@ class Handler(BaseHTTPRequestHandler):
             node.on_request(self)
 
     do_POST = do_GET
+
+    def _read_body(self) -> bytes:
+        if "Transfer-Encoding" not in self.headers:
+            return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+
+        body = b""
+        while size := int(self.rfile.readline() or b"0", 16):
+            body += self.rfile.read(size + 2)[:size]
+        self.rfile.readline()
+        return body
 
     def reply(self, body: bytes = RESULT, status: int = 200, headers: Optional[Dict[str, str]] = None) -> None:
         """Sends a response."""
@@ -119,7 +131,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def hang_in_body(self) -> None:
         """Sends only the first MiB of a response."""
-        self.reply(bytes(1 << 20), headers={"Content-Length": str(2 << 20)})
+        self.reply(bytes(1 << 20), headers={**STREAM_HEADERS, "Content-Length": str(2 << 20)})
         self.hang()
 
 
@@ -203,9 +215,9 @@ class Caller:
         self.client = client
         self.loop = loop
 
-    def __call__(self, method: str, *args: Any) -> Any:
+    def __call__(self, method: str, *args: Any, **options: Any) -> Any:
         """Calls a method, and joins the chunks if it returns a stream."""
-        result = getattr(self.client, method)(*args)
+        result = getattr(self.client, method)(*args, **options)
         if isinstance(self.client, CryptoServe):
             return b"".join(result) if method.endswith("_stream") else result
 

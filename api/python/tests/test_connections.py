@@ -11,7 +11,7 @@ import pytest
 
 from cryptoserve_appliance import AnswerError, ConnectionFailed, CryptoServe, StreamCutError, calls, nodes, pools
 
-from .fake_node import PATIENCE, Caller, FakeNode, Handler
+from .fake_node import PATIENCE, STREAM_HEADERS, Caller, FakeNode, Handler
 
 Connect = Callable[..., Caller]
 
@@ -106,7 +106,8 @@ def test_abandoned_stream(connect: Connect, fake: FakeNode) -> None:
 
 
 def test_truncated_stream(connect: Connect, fake: FakeNode) -> None:
-    fake.on_request = lambda request: request.reply(headers={"Content-Length": "1000", "Connection": "close"})
+    headers = {**STREAM_HEADERS, "Content-Length": "1000", "Connection": "close"}
+    fake.on_request = lambda request: request.reply(headers=headers)
     with pytest.raises(StreamCutError):
         connect()("encrypt_stream", b"", "context")
 

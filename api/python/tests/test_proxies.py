@@ -13,7 +13,18 @@ import pytest
 
 from cryptoserve_appliance import AnswerError, ConnectionFailed, nodes, operations, proxies
 
-from .fake_node import PATIENCE, RESULT, Caller, FakeNode, FakeProxy, Handler, Server, tls_context
+from .fake_node import (
+    EMPTY_STREAM,
+    PATIENCE,
+    RESULT,
+    STREAM_HEADERS,
+    Caller,
+    FakeNode,
+    FakeProxy,
+    Handler,
+    Server,
+    tls_context,
+)
 from .test_advice import issue
 
 Connect = Callable[..., Caller]
@@ -153,6 +164,7 @@ def test_user_agent(connect: Connect, fake: FakeNode) -> None:
     fake.on_probe = probed
     caller = connect()
     caller.encrypt()
+    fake.on_request = lambda request: request.reply(EMPTY_STREAM, headers=STREAM_HEADERS)
     caller("encrypt_stream", b"", "context")
     caller.client._runner._get(fake.url, nodes.READY, PATIENCE)
     assert [headers.get_all("User-Agent") for headers in fake.requests] == [["cryptoserve-python"]] * 3
@@ -177,6 +189,7 @@ def test_compression(connect: Connect, fake: FakeNode, monkeypatch: pytest.Monke
 
 
 def test_stream_warnings(connect: Connect, fake: FakeNode, caplog: pytest.LogCaptureFixture) -> None:
-    fake.on_request = lambda request: request.reply(headers={"X-Warning": "größer, als".encode().decode("latin-1")})
+    headers = {**STREAM_HEADERS, "X-Warning": "größer, als".encode().decode("latin-1")}
+    fake.on_request = lambda request: request.reply(EMPTY_STREAM, headers=headers)
     connect()("encrypt_stream", b"", "context")
     assert "größer, als" in caplog.text

@@ -31,6 +31,7 @@ TIMEOUT = (
 PROXY = "the connection through the proxy failed; check HTTPS_PROXY, or add the server to NO_PROXY"
 PLAIN_PROXY = "the proxy or the node does not use TLS on that port; for a plain proxy, start HTTPS_PROXY with http://"
 ENCODING = "turn off response compression in the proxy between the client and the node"
+DAMAGED = "the input may be damaged or incomplete, because a node ends a stream at the first invalid segment"
 VALIDITY = (
     "check the clocks on this host and the node; if both are correct, the certificate must be replaced. To get the "
     "current CA, have an operator run 'cryptoserved cluster ca --config FILE' on the node's host, "

@@ -146,9 +146,8 @@ class Request:
         connection = await self._take_connection()
         limits = {"connect": todo.connect_timeout, "read": todo.read_timeout, "write": todo.write_timeout}
         extensions = {"trace": self._trace, "timeout": {name: t for name, t in limits.items() if t < math.inf}}
-        request = httpx.Request(
-            todo.method, todo.url, headers=todo.headers, content=todo.content, extensions=extensions
-        )
+        content = todo.content if isinstance(todo.content, bytes) else todo.content.awaited()
+        request = httpx.Request(todo.method, todo.url, headers=todo.headers, content=content, extensions=extensions)
         response = self._response = await connection.pool.handle_async_request(request)
         self._watch.responded()
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import http.client
 import os
 import socket
-from typing import Any, Iterable, Iterator, List, Optional
+from typing import Any, Iterator, List, Optional
 
 import urllib3
 from urllib3.connection import HTTPSConnection
@@ -69,7 +69,7 @@ class _Connection(HTTPSConnection):  # type: ignore[misc]
     def _write(self, todo: Exchange) -> None:
         target = todo.url[len(todo.node) :]
         whole = isinstance(todo.content, bytes)
-        body = (todo.content or None) if whole else _guarded(todo.content)
+        body = (todo.content or None) if whole else iter(todo.content)
         chunked = not whole and "Content-Length" not in todo.headers
         self._held = [] if whole and len(todo.content) <= SMALL_BODY else None
 
@@ -83,17 +83,6 @@ class _Connection(HTTPSConnection):  # type: ignore[misc]
         held, self._held = self._held, None
         if held:
             self.send(b"".join(held))
-
-
-class _SourceError(Exception):
-    """Carries the error of a stream's input past the handlers of connection failures."""
-
-
-def _guarded(source: Iterable[bytes]) -> Iterator[bytes]:
-    try:
-        yield from source
-    except Exception as error:
-        raise _SourceError(error) from None
 
 
 def _raise_if_interrupt(error: Exception) -> None:
@@ -116,12 +105,9 @@ class Transport:
         request = Request(self, watch, keep)
         try:
             return request.send()
-        except BaseException as error:
+        except BaseException:
             request.close()
-            if not isinstance(error, _SourceError):
-                raise
-            cause: Exception = error.args[0]
-        raise cause
+            raise
 
     def close(self) -> None:
         """Closes the idle connections, and the others when their requests end."""

@@ -68,7 +68,7 @@ class CertificateError(ConnectionFailed):
 
 
 class StreamCutError(CryptoServeError):
-    """A stream was truncated. The data received so far is incomplete."""
+    """A stream was truncated or altered, or its ciphertext is damaged. The data received so far is incomplete."""
 
     hint = "discard the output and retry"
 

@@ -14,9 +14,10 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, AnyStr, Callable, Dict, Iterable, List, Optional, Tuple, Union
 
-from . import batches, calls, coalescing, forms
+from . import advice, batches, calls, coalescing, forms
 from .batches import AssociatedData, Item
 from .coalescing import Coalescer, Lane
+from .completeness import WHOLE, Output, Part
 from .errors import (
     AuthorizationError,
     ConnectionFailed,
@@ -31,7 +32,7 @@ from .forms import Ciphertext
 from .protocol import Answer, Delegate, Protocol, Steps
 from .request import Request, reject_empty
 from .sealing import Keys
-from .streams import AsyncSource, Source, octets
+from .streams import AsyncSource, Source, Tally, Upload, octets
 
 # Longer messages exceed the JSON body limit and are sent as streams.
 LONGEST_MESSAGE = 8 << 20
@@ -310,13 +311,13 @@ class Operations:
         source: Union[Source, AsyncSource],
         context: str,
         associated_data: Optional[bytes] = None,
-        part: Tuple[int, Optional[int]] = (0, None),
-    ) -> Steps[Answer]:
+        part: Part = WHOLE,
+    ) -> Steps[Output]:
         """Starts a streaming operation and returns when the response headers arrive."""
         extra = octets(associated_data or b"", "associated_data")
         headers = stream_headers(extra)
         first, last = part
-        if part != (0, None):
+        if part != WHOLE:
             length = source.length()
             if length is None or first < 0 or (last is not None and last < first):
                 raise ValueError("a range requires 0 <= first <= last and a source of known length (a file or bytes)")
@@ -325,14 +326,29 @@ class Operations:
             length = source.fix_length()
         if length is not None:  # without it, policies on data.size run too late for their warnings to be returned
             headers["Content-Length"] = str(length)
+
+        upload = Upload(source)
         try:
-            return (yield from self.protocol.exchange(stream_request(act, context), headers, source, stream=True))
+            answer = yield from self._start_stream(act, context, headers, upload)
         except ConnectionFailed as broken:
             if broken.sent and not broken.timed_out:
                 # A node stops reading a rejected stream, and some httpx versions then lose the error response. Repeat
                 # the request with an empty body to obtain that error.
                 with suppress(DecryptionError):
                     yield from self._whole(act, b"", context, extra)
+            raise
+        return Output(act, upload.sent, answer, part)
+
+    def _start_stream(
+        self, act: str, context: str, headers: Dict[str, str], body: Union[Upload, bytes]
+    ) -> Steps[Answer]:
+        """Sends a streaming request. The response to an Upload has its body unread."""
+        request = stream_request(act, context)
+        try:
+            return (yield from self.protocol.exchange(request, headers, body, stream=isinstance(body, Upload)))
+        except ConnectionFailed as broken:
+            if act == "decrypt" and broken.sent and not broken.timed_out:
+                broken.args = (f"{broken}; {advice.DAMAGED}",)
             raise
 
     def _send(self, lane: Lane, item: Item) -> Steps[Any]:
@@ -345,7 +361,13 @@ class Operations:
     def _whole(self, act: str, data: bytes, context: str, associated_data: Optional[bytes]) -> Steps[Answer]:
         """Runs a streaming operation on in-memory data."""
         headers = stream_headers(octets(associated_data or b"", "associated_data"))
-        return (yield from self.protocol.exchange(stream_request(act, context), headers, data))
+        answer = yield from self._start_stream(act, context, headers, data)
+
+        sent = Tally()
+        sent.add(data)
+        with Output(act, sent, answer).verified() as received:
+            received.add(answer.body)
+        return answer
 
     def _read_batch(
         self,
@@ -422,6 +444,7 @@ def stream_headers(associated_data: bytes = b"") -> Dict[str, str]:
     headers = {
         "Content-Type": "application/octet-stream",
         "Accept": "application/octet-stream, application/problem+json",
+        "X-Duplex": "half",  # neither HTTP library reads the response during the upload
     }
     if associated_data:
         headers["X-Associated-Data"] = text_of(associated_data)

@@ -19,11 +19,11 @@ from typing import Any, Callable, Collection, Dict, Generator, List, Mapping, Op
 from urllib.parse import urlencode
 
 from . import advice, calls, nodes
-from .errors import AnswerError, CertificateError, ConnectionFailed, CryptoServeError, http_date, problem
+from .errors import AnswerError, CertificateError, ConnectionFailed, CryptoServeError, clean, http_date, problem
 from .nodes import READY, Nodes
 from .request import Request
 from .server_warnings import WarningLog
-from .streams import AsyncSource, Source
+from .streams import Upload
 
 A = TypeVar("A")
 
@@ -35,6 +35,7 @@ KEYGEN_TIMEOUT = 1800.0  # seconds; the node enforces the deadline of the HSM's 
 TRIAL_WAIT = 0.8  # seconds that a call waits for any response during an outage
 USER_AGENT = "cryptoserve-python"
 AWAY = (502, 503, 504)
+DOWNLOAD_TYPES = ("application/octet-stream", "application/x-ndjson", "application/yaml", "text/plain")
 DATA_PATH = "/api/v1/crypto/"
 REFRESH_PATH = calls.refresh({"refresh_token": ""}).path
 
@@ -66,7 +67,7 @@ class Exchange:
     method: str
     url: str
     headers: Dict[str, str] = field(repr=False)
-    content: Any = field(default=b"", repr=False)  # bytes, or an iterable of chunks
+    content: Any = field(default=b"", repr=False)  # bytes or an Upload
     stream: bool = False  # leave the body of a successful response unread
     watched: bool = False  # abandon the request if it is slow and the node fails a liveness probe
     ends_turn: bool = False  # see Turn
@@ -99,6 +100,17 @@ class Answer:
     def media(self) -> str:
         """The media type, without parameters."""
         return self.headers.get("content-type", "").partition(";")[0].strip().lower()
+
+    @property
+    def request_id(self) -> str:
+        """The ID of the request in the node's logs, or ""."""
+        return clean(self.headers.get("x-request-id", ""))
+
+    @property
+    def close_delimited(self) -> bool:
+        """Whether the body ends with the connection, so that HTTP cannot detect a truncation."""
+        chunked = "chunked" in self.headers.get("transfer-encoding", "").lower()
+        return not chunked and not self.headers.get("content-length", "").isdigit()
 
 
 @dataclass
@@ -252,6 +264,7 @@ class Protocol:
             content = json.dumps(request.body, ensure_ascii=False, separators=(",", ":")).encode()
         answer: Answer = yield from self.exchange(request, headers, content, token)
         if request.raw:
+            _check_download(answer)
             return answer.body  # type: ignore[return-value]  # A is bytes
         if answer.status == 204:
             return None  # type: ignore[return-value]  # only for a message key request with if_available
@@ -308,7 +321,7 @@ class Protocol:
                 answer = yield from self._send(todo)
                 if asks:
                     self.nodes.learn(node, answer.headers.get("cluster-servers"))
-                if _useful(answer):
+                if _useful(answer, request):
                     if answer.status == 503 and path == READY:
                         yield from self._leave(node)
                     self._warnings.add(answer.warnings)
@@ -338,7 +351,7 @@ class Protocol:
                 raise self.tokens.explain(shown, failure)
             if not renewed and (last or not _may_repeat(failure, request.repeatable, at_once)):
                 raise failure
-            if isinstance(content, (Source, AsyncSource)) and not content.rewind():
+            if isinstance(content, Upload) and not content.rewind():
                 raise failure
 
             pause = 0.0 if renewed or at_once else max(failure.retry_after or 0.0, _pause(tries))
@@ -429,13 +442,42 @@ def check_encoding(answer: Answer) -> None:
         raise AnswerError("a proxy re-encoded the stream (Content-Encoding)", hint=advice.ENCODING)
 
 
+def check_origin(answer: Answer, status: int, types: Collection[str], headers: Collection[str]) -> None:
+    """Rejects a stream or download that lacks a node's status, media type or headers, such as a proxy's login page."""
+    missing = [name for name in headers if name not in answer.headers]
+    if answer.status != status:
+        reason = f"its status is {answer.status} instead of {status}"
+    elif answer.media not in types:
+        reason = f"its media type is {clean(answer.media)!r}"
+    elif missing:
+        reason = f"it lacks the header {missing[0].title()}"
+    else:
+        return
+    raise AnswerError(f"the response is not from a node, or a proxy altered it: {reason}")
+
+
+def _check_download(answer: Answer) -> None:
+    check_origin(answer, 200, DOWNLOAD_TYPES, ("x-request-id",))
+    if answer.close_delimited:
+        raise AnswerError(
+            "the download may be truncated, because it has neither a Content-Length nor chunked encoding",
+            hint="configure the proxy in front of the node to use HTTP/1.1",
+        )
+
+    announced = answer.headers.get("x-content-length")
+    if announced not in (None, str(len(answer.body))):
+        raise AnswerError(
+            f"a proxy altered the download: it has {len(answer.body)} bytes instead of {clean(announced)}"
+        )
+
+
 def _text(value: Any) -> Any:
     """Formats a query value for the API."""
     return str(value).lower() if isinstance(value, bool) else value
 
 
-def _useful(answer: Answer) -> bool:
-    if answer.status == 503:  # health endpoints return their normal body with 503
+def _useful(answer: Answer, request: Request[Any]) -> bool:
+    if answer.status == 503 and not request.raw:  # health endpoints return their normal body with 503
         return answer.media == "application/json"
     return answer.status < 300
 

@@ -9,9 +9,11 @@ from contextlib import suppress
 from typing import Any, AsyncIterator, Callable, Iterator, Optional, TypeVar
 
 from . import async_http, blocking_http, nodes, pools
+from .completeness import Output
 from .errors import AnswerError, CertificateError, ConnectionFailed
 from .files import Place
 from .protocol import USER_AGENT, Answer, Delegate, Exchange, Pause, Steps, Turn, Wait
+from .streams import unwrapping
 from .tls import Certificate, Trust
 from .watch import Watch
 
@@ -93,13 +95,17 @@ class Blocking(_Runner):
                     return probe
         return None
 
-    def pieces(self, steps: Steps[Answer]) -> Iterator[bytes]:
+    def pieces(self, steps: Steps[Output]) -> Iterator[bytes]:
         """Yields the chunks of a streamed response."""
-        response = self.run(steps).response
+        with unwrapping():
+            output = self.run(steps)
+
         try:
-            yield from response.pieces()
+            with output.verified() as received:
+                for piece in output.response.pieces():
+                    yield received.add(piece)
         finally:
-            response.close()
+            output.response.close()
 
     def close(self) -> None:
         """Closes the connections."""
@@ -180,14 +186,17 @@ class Awaiting(_Runner):
             for wrapper in pending:
                 wrapper.cancel()  # detaches the probe from this event loop; its thread continues
 
-    async def pieces(self, steps: Steps[Answer]) -> AsyncIterator[bytes]:
+    async def pieces(self, steps: Steps[Output]) -> AsyncIterator[bytes]:
         """Yields the chunks of a streamed response."""
-        response = (await self.run(steps)).response
+        with unwrapping():
+            output = await self.run(steps)
+
         try:
-            async for piece in response.pieces():
-                yield piece
+            with output.verified() as received:
+                async for piece in output.response.pieces():
+                    yield received.add(piece)
         finally:
-            await response.close()
+            await output.response.close()
 
     async def close(self) -> None:
         """Closes the connections."""

@@ -6,10 +6,11 @@ import io
 import mmap
 import os
 import sys
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import IO, Any, AsyncIterable, AsyncIterator, Iterable, Iterator, Optional, Union
 
 PIECE = 256 << 10
+MAX_HEAD = 2 + 4096  # a ciphertext's header, with its length
 
 Pieces = Union[IO[bytes], bytes, Iterable[bytes]]
 
@@ -112,3 +113,63 @@ class AsyncSource:
     def rewind(self) -> bool:
         """Rewinds to the initial position and returns whether that succeeded."""
         return self._source.rewind() if self._awaited is None else not self._began
+
+
+class Tally:
+    """The length and the first bytes of the data that has passed."""
+
+    def __init__(self) -> None:
+        self.length = 0
+        self.head = b""
+
+    def add(self, piece: bytes) -> bytes:
+        """Counts a chunk and returns it."""
+        self.length += memoryview(piece).nbytes
+        self.head += piece[: max(0, MAX_HEAD - len(self.head))]
+        return piece
+
+
+class SourceError(Exception):
+    """Carries the error of a stream's input past the handlers of connection failures."""
+
+
+@contextmanager
+def unwrapping() -> Iterator[None]:
+    """Replaces a SourceError with the error that it carries."""
+    try:
+        yield
+    except SourceError as error:
+        raise error.args[0] from error.args[0].__cause__
+
+
+class Upload:
+    """The body of a streaming request. It records what the latest attempt has sent."""
+
+    def __init__(self, source: Union[Source, AsyncSource]) -> None:
+        self._source: Any = source
+        self.sent: Optional[Tally] = None  # None until the whole input has been sent
+
+    def __iter__(self) -> Iterator[bytes]:
+        with self._attempt() as tally:
+            for piece in self._source:
+                yield tally.add(piece)
+
+    async def awaited(self) -> AsyncIterator[bytes]:
+        """Iterates over an AsyncSource."""
+        with self._attempt() as tally:
+            async for piece in self._source:
+                yield tally.add(piece)
+
+    def rewind(self) -> bool:
+        """Prepares another attempt, and returns whether that succeeded."""
+        self.sent = None
+        return bool(self._source.rewind())
+
+    @contextmanager
+    def _attempt(self) -> Iterator[Tally]:
+        tally = Tally()
+        try:
+            yield tally
+        except Exception as error:
+            raise SourceError(error) from None
+        self.sent = tally

@@ -17,6 +17,10 @@ import (
 // reading and would otherwise deadlock.
 const stallThreshold = time.Second
 
+// halfDuplexThreshold replaces stallThreshold for a client that has announced this behavior. It is not zero, so that a
+// stream that fits in the socket buffers needs no disk.
+const halfDuplexThreshold = 10 * time.Millisecond
+
 // fullSpoolTimeout is how long the server waits for a stalled client to read the response after the disk buffer for the
 // request body (the spool) has filled up.
 const fullSpoolTimeout = 5 * time.Second
@@ -31,6 +35,7 @@ type ReadAhead struct {
 	Store           *spool.Store // nil disables read-ahead
 	Pool            *quota.Pool
 	Owner           quota.Caller
+	HalfDuplex      bool                // the client reads nothing until it has sent the whole body
 	OnProgress      func()              // called when data arrives from the client
 	SetWriteTimeout func(time.Duration) // sets how long the client has to resume reading
 
@@ -80,10 +85,16 @@ func (a *ReadAhead) WatchWrite() (done func()) {
 	if a.Store == nil || a.eof.Load() {
 		return func() {}
 	}
+
+	threshold := stallThreshold
+	if a.HalfDuplex {
+		threshold = halfDuplexThreshold
+	}
+
 	if a.stallTimer == nil {
-		a.stallTimer = time.AfterFunc(stallThreshold, a.start)
+		a.stallTimer = time.AfterFunc(threshold, a.start)
 	} else {
-		a.stallTimer.Reset(stallThreshold)
+		a.stallTimer.Reset(threshold)
 	}
 	return func() { a.stallTimer.Stop() }
 }
