@@ -31,6 +31,14 @@ def is_mysql(dialect: Any) -> bool:
     return dialect.name in ("mysql", "mariadb")
 
 
+def table_column(attribute: Any) -> Any:
+    """Returns the table column of a column or an ORM attribute."""
+    columns = list(getattr(getattr(attribute, "expression", attribute), "base_columns", ()))
+    if len(columns) != 1 or not isinstance(getattr(columns[0], "table", None), sqlalchemy.Table):
+        raise EncryptedColumnError("the argument is not a column of a table", hint="pass a column such as User.email")
+    return columns[0]._deannotate()
+
+
 def schema_of(connection: Any, table: Any) -> Any:
     """Returns the schema in which a connection finds a table, or None for its default."""
     translation = connection.get_execution_options().get("schema_translate_map") or {}

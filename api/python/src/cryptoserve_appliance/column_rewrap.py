@@ -1,14 +1,14 @@
-"""Rewraps, backfills and counts the stored values of an encrypted column."""
+"""Rewraps and backfills the stored values of an encrypted column."""
 
 from __future__ import annotations
 
-import collections
-from typing import Any, Callable, Dict, List, Optional, Sequence, Tuple
+from typing import Any, Callable, List, Optional, Sequence, Tuple
 
 import sqlalchemy
 
 from . import blind_index, fields, row_models
 from .column_backfill import Backfill
+from .column_catalog import table_column
 from .column_walk import CURRENT, Change, Rows, Walk
 from .column_walk import Progress as Progress
 from .column_walk import RewrapError as RewrapError  # noqa: F401
@@ -16,14 +16,6 @@ from .column_writer import Key
 from .columns import EncryptedString
 from .errors import DecryptionError, KeyStateError
 from .sql_guard import EncryptedColumnError
-
-
-def _table_column(attribute: Any) -> Any:
-    """Returns the table column of a column or an ORM attribute."""
-    columns = list(getattr(getattr(attribute, "expression", attribute), "base_columns", ()))
-    if len(columns) != 1 or not isinstance(getattr(columns[0], "table", None), sqlalchemy.Table):
-        raise EncryptedColumnError("the argument is not a column of a table", hint="pass a column such as User.email")
-    return columns[0]._deannotate()
 
 
 def _encrypted_string(column: Any) -> EncryptedString:
@@ -35,7 +27,7 @@ def _encrypted_string(column: Any) -> EncryptedString:
 def _row_bound(attribute: Any) -> Tuple[Any, List[Any], Callable[[Any], Any]]:
     """Returns the column of an encrypted_attribute, the columns of its key, and the function from a row to its key."""
     binding, mapper = attribute.row_binding, sqlalchemy.inspect(attribute.class_).mapper
-    source = _table_column(getattr(attribute.class_, binding.column))
+    source = table_column(getattr(attribute.class_, binding.column))
     extra = [c for c in row_models.key_columns(mapper, binding) if getattr(c, "table", None) is source.table]
 
     def key_of(row: Any) -> Any:
@@ -83,7 +75,7 @@ def rewrap(
         source, extra, key_of = _row_bound(column)
         context, fixed = binding.context, None
     else:
-        source, extra = _table_column(column), []
+        source, extra = table_column(column), []
         context, fixed = _encrypted_string(source).encoding()
 
     def convert(rows: Sequence[Any]) -> List[Change]:
@@ -125,30 +117,14 @@ def backfill(
     ``decrypt`` reverses a conversion: it stores the values of a converting column as plaintext.
     """
     row_bound = getattr(column, "row_binding", None)
-    if decrypt and (row_bound or not _encrypted_string(_table_column(column)).converting):
+    if decrypt and (row_bound or not _encrypted_string(table_column(column)).converting):
         raise EncryptedColumnError("decrypt needs a converting column", hint='deploy converting="search-index" first')
     if row_bound:
         return _rebinding(engine, column).run(after, chunk_size, progress)
 
-    source = _table_column(column)
+    source = table_column(column)
     kind = _encrypted_string(source)
     indexes = [index for indexed, index in blind_index.pairs_of(source.table) if indexed.key == source.key]
     rows = Rows(engine, source, indexes)
     conversion = Backfill(rows, kind, decrypt)
     return Walk(rows, conversion.convert, conversion.widest).run(after, chunk_size, progress)
-
-
-def count_versions(engine: Any, column: Any) -> Dict[str, int]:
-    """Counts a column's rows by the ID of their key version. It writes nothing, and does not call the node.
-
-    Unencrypted values count as "plaintext", and ciphertexts that name no version as "unknown". NULL is not counted.
-    """
-    source = _row_bound(column)[0] if getattr(column, "row_binding", None) else _table_column(column)
-
-    def version(stored: str) -> str:
-        if not fields.looks_encrypted(stored):
-            return "plaintext"
-        return fields.protection(stored).key_id or "unknown"
-
-    chunks = Rows(engine, source).chunks(None, 1000)
-    return dict(collections.Counter(version(row[0]) for chunk in chunks for row in chunk))

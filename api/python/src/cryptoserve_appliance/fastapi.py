@@ -94,10 +94,10 @@ except ImportError:  # the column types need the optional SQLAlchemy dependency
     pass
 else:
     from .blind_index import BlindIndex as BlindIndex
+    from .column_count import count_versions as count_versions
     from .column_rewrap import Progress as Progress
     from .column_rewrap import RewrapError as RewrapError
     from .column_rewrap import backfill as backfill
-    from .column_rewrap import count_versions as count_versions
     from .column_rewrap import rewrap as rewrap
     from .columns import Ciphertext as Ciphertext
     from .columns import EncryptedString as EncryptedString
