@@ -1986,6 +1986,7 @@ paths:
         "200":
           description: The audit records as stored with one JSON object per line.
           headers:
+            X-Content-Length: { $ref: "#/components/headers/DownloadLength" }
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
             Fence-Microseconds: { $ref: "#/components/headers/FenceMicroseconds" }
@@ -9272,6 +9273,7 @@ paths:
         "200":
           description: The backup file.
           headers:
+            X-Content-Length: { $ref: "#/components/headers/DownloadLength" }
             X-Stream-Status: { $ref: "#/components/headers/StreamStatus" }
             Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
             X-Request-ID: { $ref: "#/components/headers/RequestID" }
@@ -9757,6 +9759,9 @@ components:
       schema: { type: string }
     StreamPlaintextLength:
       description: The length of the whole plaintext in bytes, if the node knows it when the response starts.
+      schema: { type: string, pattern: "^[0-9]+$" }
+    DownloadLength:
+      description: The length of the body in bytes. Unlike Content-Length, a proxy that truncates the body leaves it unchanged.
       schema: { type: string, pattern: "^[0-9]+$" }
     StreamFormat:
       description: The stream's ciphertext format.

@@ -3,6 +3,7 @@ package server
 import (
 	"io"
 	"net/http"
+	"strconv"
 	"time"
 
 	"cryptoserve/api/wire"
@@ -168,9 +169,10 @@ func (s *Server) downloadBackup(x *exchange) error {
 	t := &transfer{x: x, control: http.NewResponseController(x.w), idle: s.config.Limits.StreamIdle}
 	t.body.SetEOF()
 	x.transfer = t
-	return s.config.Engine.Backups.ReadBackup(x.r.Context(), &x.call, x.params.ByName("backup"), "", func(int64) (io.Writer, error) {
+	return s.config.Engine.Backups.ReadBackup(x.r.Context(), &x.call, x.params.ByName("backup"), "", func(size int64) (io.Writer, error) {
 		h := x.w.Header()
 		h["Trailer"] = streamTrailer
+		h.Set("X-Content-Length", strconv.FormatInt(size, 10)) // for clients that cannot read trailers
 		x.contentType = applicationOctetStream
 		x.setCommonHeaders(h, make([]string, 1))
 		t.started = true

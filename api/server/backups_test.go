@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -100,6 +101,10 @@ func TestDownloadBackup(t *testing.T) {
 		a.Header.Get("Content-Type") != octetStream || a.Trailer.Get("Audit-Receipt") == "" {
 		t.Fatalf("%s: %d bytes, %v %v", a.Status, len(a.body), a.Header, a.Trailer)
 	}
+	if got := a.Header.Get("X-Content-Length"); got != strconv.Itoa(len(stored)) {
+		t.Errorf("got X-Content-Length %q, want %d", got, len(stored))
+	}
+
 	f.Audit.OnAppend(func(r *audit.Record) error {
 		if r.Result == audit.Started {
 			return nil
