@@ -105,7 +105,8 @@ func (l *keySlot) lead(ctx context.Context, fetch *keyFetch, clock func() time.T
 	key, err := l.request(ctx, clock, ask)
 	_, unreachable := errors.AsType[*ConnectError](err)
 	problem, responded := errors.AsType[*Error](err)
-	affectsAll := unreachable || responded && problem.Retryable
+	temporary := responded && problem.Retryable
+	affectsAll := unreachable || temporary
 	if affectsAll && ctx.Err() == nil {
 		fetch.err = err
 	}

@@ -64,7 +64,8 @@ func (o *keyFileOption) secretKey(row algs.Row, data []byte) ([]byte, error) {
 	}
 	defer clear(key)
 
-	found, fix := fmt.Sprintf("has %d bytes", len(key)), "check the file and --algorithm"
+	found := fmt.Sprintf("has %d bytes", len(key))
+	fix := "check the file and --algorithm"
 	switch {
 	case len(key) != len(data):
 		found = fmt.Sprintf("decodes to %d bytes", len(key))

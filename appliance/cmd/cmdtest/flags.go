@@ -68,7 +68,8 @@ func CheckEmptyValues(t *testing.T, root *cobra.Command, mayBeEmpty cmdutil.Empt
 
 			placeholder, _ := pflag.UnquoteUsage(f)
 			sensitive := pathPlaceholder.MatchString(placeholder) || pathPlaceholder.MatchString(f.Name)
-			if accepted := f.Value.Set("") == nil; accepted != (entry != "") || accepted && sensitive {
+			mayAccept := entry != "" && !sensitive
+			if accepted := f.Value.Set("") == nil; accepted != mayAccept {
 				t.Errorf("%s --%s accepts an empty value: %t", cmd.CommandPath(), f.Name, accepted)
 			}
 		})

@@ -21,7 +21,8 @@ func CheckMissingValues(root *cobra.Command, args []string) (*cobra.Command, err
 
 	cmd.InitDefaultHelpFlag() // also merges the inherited flags
 	for i := 0; i+1 < len(args) && args[i] != "--"; i++ {
-		word, value := args[i], args[i+1]
+		word := args[i]
+		value := args[i+1]
 		f := lookUpFlag(cmd, word)
 		if f == nil || f.NoOptDefVal != "" {
 			continue

@@ -105,7 +105,8 @@ func (w Withdrawals) Forcing(restored []Entitlement) Withdrawals {
 
 	wasDeleted := len(Uncovered(EverythingWithdrawn().Revoked, w.Revoked)) == 0
 	revoked := slices.DeleteFunc(slices.Clone(w.Revoked), func(e Entitlement) bool {
-		return wasDeleted && e.isWholeKind() || slices.ContainsFunc(restored, e.overlaps)
+		marksDeletion := wasDeleted && e.isWholeKind()
+		return marksDeletion || slices.ContainsFunc(restored, e.overlaps)
 	})
 	return Withdrawals{Revoked: revoked}.Pruning(w.Pruned)
 }
