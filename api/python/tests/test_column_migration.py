@@ -158,6 +158,8 @@ def test_rewrap_of_row_bound_values(engine: Any, node: Node) -> None:
 
 
 def people(indexed: bool = True, **options: Any) -> Any:
+    """Returns a table whose column accepts plaintext, as during a conversion, unless it is declared strict."""
+    options.setdefault("strict", False)
     columns = [sa.Column("id", sa.Integer, primary_key=True), sa.Column("v", EncryptedString("user-pii", **options))]
     index = sa.Column("i", BlindIndex("v", key=INDEX_KEY), unique=True)
     return sa.Table("people", sa.MetaData(), *columns, *[index] * indexed)
@@ -217,7 +219,7 @@ for models in sys.argv[1:]:
 def test_alembic(engine: Any, postgres: str, tmp_path: Path) -> None:
     """Generated migrations run unedited, and a final autogenerate finds no difference."""
     old = 'sa.Column("v", EncryptedString("user-pii", 1024, associated_data=b"x")), sa.Column("c", Ciphertext())'
-    new = old.replace('1024, associated_data=b"x"', "strict=True, bound=True")
+    new = old.replace('1024, associated_data=b"x"', "strict=False, bound=True")
     new += ', sa.Column("i", BlindIndex("v", key="k", version=2), unique=True)'
     steps = [MODELS.format(columns=columns, url=url(postgres)) for columns in (old, new, new)]
     path = os.pathsep.join(map(os.path.abspath, sys.path))
@@ -227,6 +229,7 @@ def test_alembic(engine: Any, postgres: str, tmp_path: Path) -> None:
     assert types == {"id": "INTEGER", "v": "TEXT", "c": "TEXT", "i": "VARCHAR(128)"}
     scripts = [script.read_text() for script in (tmp_path / "migrations/versions").glob("*.py")]
     assert sorted("op." in script for script in scripts) == [False, True, True]
+    assert any("EncryptedString('user-pii', bound=True, strict=False)" in script for script in scripts)
     assert any("BlindIndex('v', key='k', version=2)" in script for script in scripts)
 
 

@@ -35,7 +35,7 @@ class User(Base):  # type: ignore[misc]
     __tablename__ = "users"
     id = sa.Column(sa.Integer, primary_key=True)
     name = sa.Column(sa.String)
-    email = sa.Column("mail", EncryptedString("user-pii", strict=True, bound=True))
+    email = sa.Column("mail", EncryptedString("user-pii", bound=True))
     email_index = sa.Column(BlindIndex("mail", key=INDEX_KEY), unique=True)
     phone = sa.Column(EncryptedString("user-pii", bound=True))
 

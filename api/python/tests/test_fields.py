@@ -36,7 +36,7 @@ def test_column() -> None:
 
         __tablename__ = "users"
         id = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
-        email = sqlalchemy.Column(EncryptedString(context="user-pii"))
+        email = sqlalchemy.Column(EncryptedString(context="user-pii", strict=False))
         phone = sqlalchemy.Column(EncryptedString("user-pii"))
 
     engine = sqlalchemy.create_engine("sqlite://")
@@ -67,7 +67,7 @@ def test_model() -> None:
     assert User(name="Alice", email=user.email).email == user.email
     with pytest.raises(ValueError):
         User(name="Alice", email=7)
-    assert [unseal(text, "user-pii") for text in ("ENC:Ab", "ENC:Aé")] == ["ENC:Ab", "ENC:Aé"]
+    assert [unseal(text, "user-pii", strict=False) for text in ("ENC:Ab", "ENC:Aé")] == ["ENC:Ab", "ENC:Aé"]
     if pydantic.VERSION.startswith("2"):
         assert getattr(user, "model_dump")() == {"name": "Alice", "email": user.email, "phone": user.phone}
 

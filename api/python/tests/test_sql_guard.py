@@ -29,7 +29,7 @@ class User(Base):  # type: ignore[misc]
     born = sa.Column(sa.Date)
     email = sa.Column(EncryptedString("user-pii"))
     backup = sa.Column(EncryptedString("user-pii"), default="none")
-    phone = sa.Column(EncryptedString("user-pii", strict=True, associated_data=b"users.phone"))
+    phone = sa.Column(EncryptedString("user-pii", associated_data=b"users.phone"))
     denied = sa.Column(EncryptedString("not-granted"))
     iban_ciphertext = sa.Column("iban", Ciphertext())
     iban = encrypted_attribute("iban_ciphertext", "user-pii", associated_data=b"users.iban", row_key="id")

@@ -6,7 +6,7 @@ import contextlib
 import functools
 import importlib
 import sys
-from typing import Any, Callable, Iterable, List, Optional, Sequence, Tuple
+from typing import Any, Callable, Iterable, List, Optional, Sequence, Set, Tuple
 
 import sqlalchemy
 from sqlalchemy import event
@@ -36,10 +36,10 @@ SEARCH_PLAINTEXT, SEARCH_INDEX = "search-plaintext", "search-index"  # the value
 class EncryptedString(Encrypted):
     """The type of a column that is encrypted in the database: ``Column(EncryptedString("user-pii"))``.
 
-    The database type is TEXT, or VARCHAR if ``length`` is given. With ``strict``, reading a value that is not
-    encrypted raises DecryptionError. ``bound`` binds each ciphertext to "TABLE.COLUMN", and ``associated_data`` to
-    bytes of your choice. With ``migrating``, the column reads both bound and unbound values. ``column_name`` replaces
-    "TABLE.COLUMN" in the binding and the blind index, for example after a rename.
+    The database type is TEXT, or VARCHAR if ``length`` is given. Reading a value that is not encrypted raises
+    DecryptionError, unless ``strict`` is False or the column is converting. ``bound`` binds each ciphertext to
+    "TABLE.COLUMN", and ``associated_data`` to bytes of your choice. With ``migrating``, the column reads both bound and
+    unbound values. ``column_name`` replaces "TABLE.COLUMN" in the binding and the blind index, as after a rename.
 
     While a plaintext column is ``converting``, it reads both forms, and writes plaintext and the blind index. The value
     says what a search compares: first "search-plaintext", and once the index is filled, "search-index".
@@ -67,7 +67,7 @@ class EncryptedString(Encrypted):
         self,
         context: str,
         length: Optional[int] = None,
-        strict: bool = False,
+        strict: Optional[bool] = None,
         associated_data: Optional[bytes] = None,
         bound: bool = False,  # not keyword-only, because SQLAlchemy omits such parameters from its cache keys
         migrating: bool = False,
@@ -78,16 +78,21 @@ class EncryptedString(Encrypted):
             raise ValueError(f"converting must be {SEARCH_PLAINTEXT!r} or {SEARCH_INDEX!r}, and excludes strict")
         if associated_data and (bound or migrating):
             raise ValueError("associated_data cannot be combined with bound or migrating")
-        self.context, self.length, self.strict, self.associated_data = context, length, strict, associated_data
+
+        self.context, self.length, self.associated_data = context, length, associated_data
+        self.strict = not converting if strict is None else bool(strict)
         self.bound, self.migrating, self.column_name = bound, migrating, column_name
         self._given_name, self.converting = column_name, converting
+        self.used_in: Set[str] = set()  # the columns that errors name; copies for a dialect share the set
         _install()
         super().__init__(length)
 
     def __repr__(self) -> str:
-        options = {name: getattr(self, name) for name in ("length", "strict", "associated_data", "bound", "migrating")}
+        options = {name: getattr(self, name) for name in ("length", "associated_data", "bound", "migrating")}
         options |= {"column_name": self._given_name, "converting": self.converting}
         given = "".join(f", {name}={value!r}" for name, value in options.items() if value)
+        if not self.strict and not self.converting:
+            given += ", strict=False"
         return f"{type(self).__name__}({self.context!r}{given})"
 
     @property
@@ -101,6 +106,7 @@ class EncryptedString(Encrypted):
         kind = self.copy()
         vars(kind).pop("_static_cache_key", None)
         kind.column_name, kind.digest = kind._given_name or f"{table.name}.{column.name}", None
+        kind.used_in = {f"{table.name}.{column.name}"}
         column.type = kind
         vars(column).pop("comparator", None)
 
@@ -142,7 +148,7 @@ class EncryptedString(Encrypted):
             if fields.is_sealed(value):
                 sealed.append(position)
             elif self.strict:
-                results[position] = fields.not_encrypted()
+                results[position] = self._not_encrypted()
             else:
                 outdated.append(position)
         for position, result in zip(sealed, fields.decrypt_all(*self.encoding(), [results[p] for p in sealed])):
@@ -154,6 +160,14 @@ class EncryptedString(Encrypted):
                 results[position] = result
             outdated += failed
         return results, outdated
+
+    def _not_encrypted(self) -> DecryptionError:
+        column = " or ".join(sorted(self.used_in)) or self.column_name or f"of type {self!r}"
+        return fields.not_encrypted(
+            f"a value in the column {column}",
+            "if the column is not fully converted, declare it with strict=False until backfill has encrypted it; "
+            "otherwise the value was altered, so restore it",
+        )
 
     def process_bind_param(self, value: Optional[str], dialect: object) -> Optional[str]:
         """Encrypts one value before it is written."""
@@ -227,7 +241,7 @@ def encrypted_attribute(
         key, own = key_of(row), row_objects.own_key(sqlalchemy.inspect(row), row_binding)
         if own not in (None, str(key)):
             with contextlib.suppress(DecryptionError):
-                return fields.unseal(stored, context, row_binding.of(own), strict=True)
+                return fields.unseal(stored, context, row_binding.of(own))
         try:
             return row_binding.decrypt(type(row), stored, key)[0]
         except DecryptionError:

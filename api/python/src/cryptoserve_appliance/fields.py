@@ -296,9 +296,11 @@ def is_ciphertext(value: object) -> bool:
     return isinstance(value, str) and is_sealed(value) and _BASE64.fullmatch(value, len(MARK)) is not None
 
 
-def not_encrypted() -> DecryptionError:
+def not_encrypted(
+    subject: str = "the stored value", hint: str = "check where it came from, then encrypt it"
+) -> DecryptionError:
     """Returns the error for stored plaintext in a strict field."""
-    return DecryptionError("the stored value is not encrypted", hint="check where it came from, then encrypt it")
+    return DecryptionError(f"{subject} is not encrypted", hint=hint)
 
 
 def encrypt(value: object, context: str, associated_data: Optional[bytes]) -> str:
@@ -318,10 +320,10 @@ def seal(value: str, context: str, associated_data: Optional[bytes] = None) -> s
     return sealed
 
 
-def unseal(value: str, context: str, associated_data: Optional[bytes] = None, strict: bool = False) -> str:
-    """Decrypts the value of a field. A value that is not encrypted is returned unchanged, or raises if ``strict``."""
+def unseal(value: str, context: str, associated_data: Optional[bytes] = None, strict: bool = True) -> str:
+    """Decrypts a field. A value that is not encrypted raises DecryptionError, unless ``strict`` is False."""
     if is_sealed(value):
         return only(decrypt_all(context, associated_data, [value]))
     if strict:
-        raise not_encrypted()
+        raise not_encrypted("the value", "check where it came from, or pass strict=False to accept plaintext")
     return value

@@ -82,10 +82,14 @@ class RowBinding(NamedTuple):
 
     def decrypt(self, model: Any, stored: str, key: object) -> Tuple[str, bool]:
         """Returns the plaintext of a row's value, and whether the value is bound to one of the other keys."""
+        if not fields.is_sealed(stored):
+            column = sqlalchemy.inspect(model).columns[self.column]
+            raise fields.not_encrypted(f"a value in the column {column}", "restore it, or assign the attribute again")
+
         try:
-            return fields.unseal(stored, self.context, self.of(key), strict=True), False
+            return fields.unseal(stored, self.context, self.of(key)), False
         except DecryptionError:
-            others = self.other_keys(model, key) if fields.is_sealed(stored) else []
+            others = self.other_keys(model, key)
             for keys in (others[:_LIKELY_KEYS], others[_LIKELY_KEYS:]):
                 for result in fields.decrypt_with_each(self.context, stored, [self.of(other) for other in keys]):
                     if not isinstance(result, DecryptionError):
