@@ -186,6 +186,9 @@ func (c *Client) WithToken(source TokenSource) *Client {
 	return &other
 }
 
+// TokenSource returns the source of the client's tokens, or nil if it has none.
+func (c *Client) TokenSource() TokenSource { return c.token }
+
 // CloseIdleConnections closes idle pooled connections, including those shared with Clients returned by WithToken.
 func (c *Client) CloseIdleConnections() { c.http.CloseIdleConnections() }
 

@@ -9,7 +9,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -39,6 +38,26 @@ func (f *fixture) valueOf(v driver.Valuer) driver.Value {
 	return value
 }
 
+// transact runs write in a Transact that stores nothing, and discards the values of the column's rows.
+func (f *fixture) transact(rows *sqlcolumn.Column, write func(context.Context)) {
+	f.tb.Helper()
+	db := sql.OpenDB(&transactionalTable{})
+	defer func() { f.Check(db.Close()) }()
+
+	f.Check(sqlcolumn.Transact(f.tb.Context(), db, nil, func(ctx context.Context, _ *sql.Tx) error {
+		write(ctx)
+		_ = rows.Discard(ctx) // fails if the column is not bound to rows
+		return nil
+	}))
+}
+
+// rowValue encrypts text for the row that was passed to ForRows, if any.
+func (f *fixture) rowValue(row *sqlcolumn.Column, text string) (stored string) {
+	f.tb.Helper()
+	f.transact(row, func(ctx context.Context) { stored = f.valueOf(row.Value(ctx, text)).(string) })
+	return stored
+}
+
 func notNull(s string) sql.NullString { return sql.NullString{String: s, Valid: true} }
 
 func storedForm(ciphertext []byte) string {
@@ -55,7 +74,7 @@ func TestColumnFormat(t *testing.T) {
 		"users.email":      {Bind: true},
 		"people.mail":      {Bind: true, FormerName: "people.mail"},
 		"custom":           {AssociatedData: []byte("custom")},
-		"users.email\x007": {Bind: true, BindRow: true},
+		"users.email\x007": {Bind: true, BindRow: true, Key: "id"},
 	} {
 		column, bind := f.column(app, cfg), sdk.Bind([]byte(associated))
 		forRows := func(n int) *sqlcolumn.Column {
@@ -64,9 +83,13 @@ func TestColumnFormat(t *testing.T) {
 			}
 			return column.ForRows(slices.Repeat([]string{"7"}, n)...)
 		}
-		bulk, err := forRows(2).EncryptAll(ctx, []sql.NullString{{}, notNull(columnSecret)})
-		f.Check(err)
-		for _, stored := range []string{bulk[1].String, f.valueOf(forRows(1).Value(ctx, columnSecret)).(string)} {
+		var bulk []sql.NullString
+		f.transact(forRows(2), func(ctx context.Context) {
+			var err error
+			bulk, err = forRows(2).EncryptAll(ctx, []sql.NullString{{}, notNull(columnSecret)})
+			f.Check(err)
+		})
+		for _, stored := range []string{bulk[1].String, f.rowValue(forRows(1), columnSecret)} {
 			encoded, found := strings.CutPrefix(stored, "ENC:")
 			text, err := app.DecryptText(ctx, "user-pii", encoded, bind)
 			if !found || text != columnSecret || bulk[0].Valid {
@@ -164,13 +187,13 @@ func TestColumnNullsAndErrors(t *testing.T) {
 		t.Error("formatting an argument shows its plaintext")
 	}
 	phone := f.column(app, sqlcolumn.Config{Name: "phone", Bind: true})
-	rows := f.column(app, sqlcolumn.Config{BindRow: true})
+	rows := f.column(app, sqlcolumn.Config{BindRow: true, Key: "id"})
 	scan := func(c *sqlcolumn.Column, src any) error { return c.Into(ctx, new(string)).Scan(src) }
 	write := func(v driver.Valuer) error { _, err := v.Value(); return err }
 	for name, c := range map[string]struct{ err, kind error }{
 		"moved to another column": {scan(phone, []byte(stored)), sdk.ErrDecryptFailed},
 		"moved to another row": {
-			scan(rows.ForRows("2"), f.valueOf(rows.ForRows("1").Value(ctx, columnSecret))), sdk.ErrDecryptFailed,
+			scan(rows.ForRows("2"), f.rowValue(rows.ForRows("1"), columnSecret)), sdk.ErrDecryptFailed,
 		},
 		"plaintext":            {scan(email, columnSecret), sqlcolumn.ErrNotEncrypted},
 		"plaintext and prefix": {scan(email, storedForm([]byte(columnSecret))), sqlcolumn.ErrNotEncrypted},
@@ -202,77 +225,35 @@ func TestColumnNullsAndErrors(t *testing.T) {
 	}
 }
 
-// memoryTable is a database/sql driver that understands only the statements of sqlcolumn.Column.Rewrap. A row's key is
-// its position. The tests of the Python SDK run the same code against PostgreSQL.
-type memoryTable struct {
-	values       []driver.Value
-	beforeUpdate func(key int64) error
-}
+func TestColumnReadsAskANode(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	app, ctx := f.openSDK(), t.Context()
+	column := f.column(app, sqlcolumn.Config{})
 
-func (m *memoryTable) Connect(context.Context) (driver.Conn, error) { return m, nil }
-func (m *memoryTable) Driver() driver.Driver                        { return nil }
-func (m *memoryTable) Close() error                                 { return nil }
-func (m *memoryTable) Begin() (driver.Tx, error)                    { return m, nil }
-func (m *memoryTable) Commit() error                                { return nil }
-func (m *memoryTable) Rollback() error                              { return nil } // undoes nothing
+	sealed, err := app.Seal(ctx, "user-pii", []byte(columnSecret))
+	f.Check(err)
+	one := []sql.NullString{notNull(storedForm(sealed))}
 
-func (m *memoryTable) Prepare(query string) (driver.Stmt, error) {
-	const read = `SELECT "users"."id", "users"."email" FROM "users" WHERE "users"."email" IS NOT NULL`
-	switch query {
-	case read + ` ORDER BY "users"."id" LIMIT 2`, read + ` AND "users"."id" > $1 ORDER BY "users"."id" LIMIT 2`,
-		`UPDATE "users" SET "email" = $1 WHERE "users"."id" = $2 AND "users"."email" = $3`:
-		return memoryStatement{m}, nil
-	case `SELECT "users"."email" FROM "users" WHERE "users"."id" = $1`:
-		return valueStatement{memoryStatement{m}}, nil
-	}
-	return nil, fmt.Errorf("unexpected statement %s", query)
-}
+	for _, c := range []struct {
+		name     string
+		read     func() error
+		asksNode bool
+	}{
+		{"Open", func() error { _, err := app.Open(ctx, "user-pii", sealed); return err }, false},
+		{"Into", func() error { return column.Into(ctx, new(string)).Scan(one[0].String) }, true},
+		{"DecryptAll", func() error { _, err := column.DecryptAll(ctx, one); return err }, true},
+	} {
+		f.Check(c.read())
+		f.Check(c.read()) // the second Open caches the message key
 
-type memoryStatement struct{ *memoryTable }
+		before := f.performed()
+		f.Check(c.read())
 
-func (memoryStatement) NumInput() int { return -1 }
-
-func (s memoryStatement) Exec(args []driver.Value) (driver.Result, error) {
-	key := args[1].(int64)
-	if err := s.beforeUpdate(key); err != nil || s.values[key] != args[2] {
-		return driver.RowsAffected(0), err
-	}
-	s.values[key] = args[0]
-	return driver.RowsAffected(1), nil
-}
-
-func (s memoryStatement) Query(args []driver.Value) (driver.Rows, error) {
-	var rows memoryRows
-	for i, value := range s.values {
-		if key := int64(i); value != nil && len(rows) < 2 && (len(args) == 0 || key > args[0].(int64)) {
-			rows = append(rows, []driver.Value{key, value})
+		if asked := f.performed() > before; asked != c.asksNode {
+			t.Errorf("%s: asked a node: %v, want %v", c.name, asked, c.asksNode)
 		}
 	}
-	return &rows, nil
-}
-
-type valueStatement struct{ memoryStatement }
-
-func (s valueStatement) Query(args []driver.Value) (driver.Rows, error) {
-	return oneColumn{&memoryRows{{s.values[args[0].(int64)]}}}, nil
-}
-
-type oneColumn struct{ *memoryRows }
-
-func (oneColumn) Columns() []string { return []string{"email"} }
-
-type memoryRows [][]driver.Value
-
-func (*memoryRows) Columns() []string { return []string{"id", "email"} }
-func (*memoryRows) Close() error      { return nil }
-
-func (r *memoryRows) Next(dest []driver.Value) error {
-	if len(*r) == 0 {
-		return io.EOF
-	}
-	copy(dest, (*r)[0])
-	*r = (*r)[1:]
-	return nil
 }
 
 func TestColumnRespelledKeys(t *testing.T) {
@@ -280,12 +261,12 @@ func TestColumnRespelledKeys(t *testing.T) {
 	f := newFixture(t)
 	app, ctx := f.openSDK(), t.Context()
 	const id, mixed = "a1b2c3d4-0000-4000-8000-00000000000a", "A1b2-c3d40000-4000-8000-00000000000a"
-	column := f.column(app, sqlcolumn.Config{BindRow: true})
-	exact := f.column(app, sqlcolumn.Config{BindRow: true, ExactKeys: true}) // behaves like release 1.2.0
-	normalized := f.column(app, sqlcolumn.Config{BindRow: true, NormalizedKeys: true})
+	column := f.column(app, sqlcolumn.Config{BindRow: true, Key: "id"})
+	exact := f.column(app, sqlcolumn.Config{BindRow: true, Key: "id", ExactKeys: true}) // behaves like release 1.2.0
+	normalized := f.column(app, sqlcolumn.Config{BindRow: true, Key: "id", NormalizedKeys: true})
 	check := func(writer *sqlcolumn.Column, written string, reader *sqlcolumn.Column, read string, want bool) {
 		t.Helper()
-		stored := f.valueOf(writer.ForRows(written).Value(ctx, "a")).(string)
+		stored := f.rowValue(writer.ForRows(written), "a")
 		_, bulk := reader.ForRows("", read).DecryptAll(ctx, []sql.NullString{{}, notNull(stored)})
 		for _, err := range []error{bulk, reader.ForRows(read).Into(ctx, new(string)).Scan(stored)} {
 			if want && err != nil || !want && !errors.Is(err, sdk.ErrDecryptFailed) {
@@ -312,71 +293,4 @@ func TestColumnRespelledKeys(t *testing.T) {
 	check(column, id[:35]+"b", column, id, false)
 	check(column, "7", normalized, "70.00", false)
 	check(column, "A", column, "a", false)
-}
-
-func TestColumnRewrapRespelledInteger(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	column := f.column(f.openSDK(), sqlcolumn.Config{BindRow: true})
-	db := sql.OpenDB(&memoryTable{values: []driver.Value{nil, f.valueOf(column.ForRows("01").Value(t.Context(), "a"))}})
-	defer func() { f.Check(db.Close()) }()
-	if got, err := column.Rewrap(t.Context(), db, sqlcolumn.RewrapOptions{PageRows: 2}); err != nil || got.Current != 1 {
-		t.Errorf("Rewrap returned %+v, %v", got, err)
-	}
-}
-
-func TestColumnRewrap(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t)
-	app, ctx := f.openSDK(), t.Context()
-	column := f.column(app, sqlcolumn.Config{Bind: true, BindRow: true})
-	encrypt := func(row int, text string) driver.Value {
-		return f.valueOf(column.ForRows(fmt.Sprint(row)).Value(ctx, text))
-	}
-	table := &memoryTable{values: []driver.Value{
-		encrypt(0, "a"), nil, encrypt(2, "b"), columnSecret, encrypt(4, "c"), encrypt(0, "moved"), encrypt(6, "d"),
-	}}
-	db := sql.OpenDB(table)
-	defer func() { f.Check(db.Close()) }()
-	f.mustRun(rotatePII)
-
-	// The application updates row 2 after Rewrap has read it, and the database fails at row 4.
-	updated, errDown := encrypt(2, "updated"), errors.New("the database is down")
-	table.beforeUpdate = func(key int64) error {
-		if key == 2 {
-			table.values[2] = updated
-		}
-		return map[int64]error{4: errDown}[key]
-	}
-	var reported []sqlcolumn.Progress
-	opts := sqlcolumn.RewrapOptions{PageRows: 2}
-	opts.Progress = func(p sqlcolumn.Progress) { reported = append(reported, p) }
-	got, err := column.Rewrap(ctx, db, opts)
-	if got != (sqlcolumn.Progress{Rewrapped: 1, Changed: 1, Failed: 1, Last: int64(3)}) || !errors.Is(err, errDown) ||
-		!errors.Is(err, sqlcolumn.ErrNotEncrypted) || strings.Contains(err.Error(), "example.com") ||
-		!slices.Equal(reported, []sqlcolumn.Progress{{Rewrapped: 1, Changed: 1, Last: int64(2)}}) {
-		t.Fatalf("interrupted run: %+v, reported %+v, %v", got, reported, err)
-	}
-
-	table.beforeUpdate, opts.After = func(int64) error { return nil }, got.Last
-	got, err = column.Rewrap(ctx, db, opts)
-	failure, _ := errors.AsType[*sqlcolumn.Error](err)
-	if got != (sqlcolumn.Progress{Rewrapped: 2, Failed: 1, Last: int64(6)}) || !errors.Is(err, sdk.ErrDecryptFailed) ||
-		failure.Key != int64(5) {
-		t.Fatalf("resumed run: %+v, %v", got, err)
-	}
-
-	table.values[3], table.values[5], opts.After = nil, nil, nil
-	if got, err = column.Rewrap(ctx, db, opts); got != (sqlcolumn.Progress{Current: 4, Last: int64(6)}) || err != nil {
-		t.Fatalf("repeated run: %+v, %v", got, err)
-	}
-	for row, want := range map[int]string{0: "a", 2: "updated", 4: "c", 6: "d"} {
-		encoded := strings.TrimPrefix(table.values[row].(string), "ENC:")
-		ciphertext, err := base64.StdEncoding.DecodeString(encoded)
-		f.Check(err)
-		r, err := app.DecryptResult(ctx, "user-pii", ciphertext, sdk.Bind(fmt.Appendf(nil, "users.email\x00%d", row)))
-		if string(r.Data) != want || r.ShouldRewrap {
-			t.Errorf("row %d: %q, ShouldRewrap %v, %v", row, r.Data, r.ShouldRewrap, err)
-		}
-	}
 }

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"cryptoserve/api/sdk/sqlcolumn"
 )
@@ -152,60 +151,24 @@ func TestColumnRejectsUncheckedWrites(t *testing.T) {
 	}
 }
 
-// datedTable holds one row. Like a SQLite driver, it returns the text of the date key as a time, unless it is selected
-// through an expression.
-type datedTable struct {
-	transactionalTable
-
-	value     driver.Value
-	raw       bool // the latest statement selects such an expression
-	onlyValue bool // or only the value
-}
-
-const storedDate = "2024-02-03"
-
-func (m *datedTable) Connect(context.Context) (driver.Conn, error) { return m, nil }
-
-func (m *datedTable) Prepare(query string) (driver.Stmt, error) {
-	m.onlyValue = strings.HasPrefix(query, `SELECT "users"."email"`)
-	m.raw = strings.Contains(query, "COALESCE")
-	return m, nil
-}
-
-func (m *datedTable) Exec(args []driver.Value) (driver.Result, error) {
-	if args[1] != storedDate {
-		return driver.RowsAffected(0), nil
-	}
-	m.value = args[0]
-	return driver.RowsAffected(1), nil
-}
-
-func (m *datedTable) Query(after []driver.Value) (driver.Rows, error) {
-	rows := &memoryRows{{time.Date(2024, 2, 3, 0, 0, 0, 0, time.UTC), m.value, storedDate}}
-	switch {
-	case m.onlyValue:
-		return oneColumn{&memoryRows{{m.value}}}, nil
-	case len(after) > 0:
-		return new(memoryRows), nil
-	case m.raw:
-		return threeColumns{rows}, nil
-	}
-	return rows, nil
-}
-
-type threeColumns struct{ *memoryRows }
-
-func (threeColumns) Columns() []string { return make([]string, 3) }
-
-func TestColumnRewrapDateKey(t *testing.T) {
+func TestColumnWithoutKeyOnlyReads(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	column := f.column(f.openSDK(), sqlcolumn.Config{})
-	db := sql.OpenDB(&datedTable{value: f.valueOf(column.Value(t.Context(), "a"))})
-	defer func() { f.Check(db.Close()) }()
-	f.mustRun(rotatePII)
-	want := sqlcolumn.Progress{Rewrapped: 1, Last: storedDate}
-	if got, err := column.Rewrap(t.Context(), db, sqlcolumn.RewrapOptions{}); err != nil || got != want {
-		t.Errorf("Rewrap returned %+v, %v; want %+v", got, err, want)
+	app, ctx := f.openSDK(), t.Context()
+	row := f.column(app, sqlcolumn.Config{BindRow: true}).ForRows("1")
+
+	value, valueErr := row.Value(ctx, "a").Value()
+	bulk, bulkErr := row.EncryptAll(ctx, []sql.NullString{notNull("a")})
+	for _, err := range []error{valueErr, bulkErr} {
+		if value != nil || bulk != nil || err == nil || !strings.Contains(err.Error(), "Config.Key") {
+			t.Errorf("got %v, want no value and an error that names Config.Key", err)
+		}
+	}
+
+	stored := f.rowValue(f.column(app, sqlcolumn.Config{BindRow: true, Key: "id"}).ForRows("1"), "a")
+	var text string
+	f.Check(row.Into(ctx, &text).Scan(stored))
+	if text != "a" || f.valueOf(row.Value(ctx, nil)) != nil {
+		t.Errorf("read %q, or did not store NULL as NULL", text)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"unicode/utf8"
 
 	"cryptoserve/api/sdk"
@@ -77,8 +76,8 @@ type Config struct {
 	// BindRow appends a zero byte and the row's key to the associated data, as encrypted_attribute does in Python, so
 	// that a value that is moved to another row cannot be decrypted. Pass the key to ForRows.
 	BindRow bool
-	// Key names the indexed column that holds the row key. With BindRow, it makes writes fail outside Transact, which
-	// checks them. If it is empty, row-bound writes are not checked, and the first one logs a warning.
+	// Key names the indexed column that holds the row key. With BindRow, a write requires it and must run inside
+	// Transact, which checks the row. A program that only reads can leave it empty.
 	Key string
 	// Schema qualifies the table name in the statements of Transact and Rewrap, if it is set.
 	Schema string
@@ -106,8 +105,6 @@ type Column struct {
 	label   string   // the original TABLE.COLUMN, for the binding and the blind index
 	binding []byte   // associated data, without the row key
 	rowKeys []string // set by ForRows
-
-	uncheckedWarning *sync.Once // shared with the copies that ForRows returns
 }
 
 // New validates the configuration and returns a Column. It makes no request.
@@ -126,7 +123,7 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 	}
 	cfg.IndexVersion = cmp.Or(cfg.IndexVersion, 1)
 	c := &Column{app: app, cfg: cfg, name: cfg.Table + "." + cfg.Name, binding: slices.Clone(cfg.AssociatedData)}
-	c.label, c.uncheckedWarning = cmp.Or(cfg.FormerName, c.name), new(sync.Once)
+	c.label = cmp.Or(cfg.FormerName, c.name)
 	if cfg.Bind {
 		c.binding = []byte(c.label)
 	}

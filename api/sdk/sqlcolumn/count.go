@@ -3,22 +3,48 @@ package sqlcolumn
 import (
 	"cmp"
 	"context"
+	"database/sql"
+	"fmt"
 	"regexp"
 )
 
-// CountVersions counts the column's rows by the ID of their key version. It writes nothing, and sends no request.
-// Unencrypted values count as "plaintext", and ciphertexts that name no version as "unknown". NULL is not counted, and
-// opts.Progress is not called.
+// CountVersions counts the column's rows by the ID of their key version. It writes nothing. Unencrypted values count as
+// "plaintext", and ciphertexts that name no version as "unknown". NULL is not counted.
+//
+// It streams the whole table in one statement, so it needs no row key, and uses only opts.Dialect and opts.Schema. It
+// fails if the database can hide rows, as a view or row-level security does, or keeps old values in the history of a
+// system-versioned table.
 func (c *Column) CountVersions(ctx context.Context, db DB, opts RewrapOptions) (map[string]int, error) {
-	counts := map[string]int{}
-	err := c.forEachPage(ctx, db, opts, func(page []*storedRow) error {
-		for _, row := range page {
-			counts[versionOf(row.stored)]++
+	// The checks apply to one session's role and search path.
+	if pool, ok := db.(*sql.DB); ok {
+		conn, err := pool.Conn(ctx)
+		if err != nil {
+			return nil, c.wrap(err)
 		}
-		return nil
-	})
+		defer func() { _ = conn.Close() }() // returns it to the pool
+		db = conn
+	}
+
+	t, err := c.openTable(ctx, db, opts)
 	if err != nil {
 		return nil, c.wrap(err)
+	}
+
+	counts, err := t.countVersions(ctx, "")
+	return counts, c.wrap(err)
+}
+
+// countVersions counts the values in one statement. The further condition may be empty.
+func (t *table) countVersions(ctx context.Context, condition string, args ...any) (map[string]int, error) {
+	counts := map[string]int{}
+	query := fmt.Sprintf("SELECT %s FROM %s WHERE %[1]s IS NOT NULL", t.value, t.name) + condition + t.unlimited()
+	if err := forEachText(ctx, t.db, func(stored string) { counts[versionOf(stored)]++ }, query, args...); err != nil {
+		return nil, fmt.Errorf("read rows: %w", err)
+	}
+
+	// A policy may have been added since the table was opened.
+	if err := t.checkVisible(ctx); err != nil {
+		return nil, err
 	}
 	return counts, nil
 }

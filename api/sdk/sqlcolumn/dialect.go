@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Dialect selects the syntax of the statements that Rewrap and Transact generate.
+// Dialect selects the syntax of the statements that Rewrap, CountVersions and Transact generate.
 type Dialect int
 
 const (

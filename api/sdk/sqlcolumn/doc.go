@@ -10,12 +10,13 @@
 //		email.Index(ctx, address)).Scan(email.Into(ctx, &found))
 //
 // Value, Index and Into each make one request. EncryptAll, IndexAll and DecryptAll make one request per 1,000 values.
+// A read never uses a cached message key, so a revocation stops the next one.
 // NULL is stored as NULL, so the database can see which rows have a value.
 //
 // # Row binding
 //
 // With Config.BindRow, a value can be decrypted only with its row's key. A database can round or respell that key, so
-// set Config.Key and write inside Transact, which reads the rows back before it commits.
+// a write fails unless Config.Key is set and it runs inside Transact, which reads the rows back before it commits.
 //
 // # Errors
 //

@@ -1,14 +1,11 @@
 package sqlcolumn
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
 	"cryptoserve/api/sdk"
 )
@@ -32,7 +29,7 @@ type RewrapOptions struct {
 	// Schema qualifies the table name, if it is set.
 	Schema string
 	// Key names a unique, indexed column that is never NULL. The default is "id". With Config.BindRow, it must be the
-	// column that holds the row key.
+	// column that holds the row key. In MySQL and MariaDB, it cannot be an ENUM, SET, BIT or floating-point column.
 	Key string
 	// After resumes an interrupted run: only rows with a greater key are read. Pass that run's Progress.Last.
 	After any
@@ -72,26 +69,49 @@ type storedRow struct {
 // overwrite a concurrent update, and it can be interrupted at any time. To resume, set RewrapOptions.After, or run it
 // again from the start. Before destroying the old key version, check the result with CountVersions.
 //
+// Before it writes, Rewrap rejects a table that can hide rows, a key that it cannot page by, and a credential that
+// decrypts none of a sample of the ciphertexts. Afterward it scans the rows again, and fails if it has missed one.
+//
 // A bad value or a row that stays locked does not stop the run. The returned error then joins an *Error for each of the
 // first 100 such rows. A failed request or database statement stops the run. So does a column that does not keep a value
 // as it was written; that write is undone.
 func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progress, error) {
 	progress := Progress{Last: opts.After}
-	writer, err := c.newRowWriter(ctx, db, opts)
+	t, err := c.openTable(ctx, db, opts)
+	if err != nil {
+		return progress, c.wrap(err)
+	}
+	pages, err := newPager(ctx, t, opts.PageRows)
+	if err != nil {
+		return progress, c.wrap(err)
+	}
+	writer, err := c.newRowWriter(ctx, t)
 	if err != nil {
 		return progress, c.wrap(err)
 	}
 
 	var failures []error
-	err = c.forEachPage(ctx, db, opts, func(page []*storedRow) error {
+	firstPage := true
+	versions := map[string]bool{} // that the node has encrypted with
+	err = pages.forEachPage(ctx, opts.After, func(page []*storedRow) error {
 		if err := c.rewrapPage(ctx, page); err != nil {
 			return err
+		}
+
+		if firstPage {
+			if err := c.checkCredential(ctx, t, page); err != nil {
+				return err
+			}
+			firstPage = false
 		}
 
 		err := writer.writePage(ctx, page)
 		for _, row := range page {
 			if row.outcome == unprocessed {
 				break
+			}
+			if row.result.Err == nil {
+				versions[protectionOf(row.result.Data).KeyID] = true
 			}
 			if cause := progress.count(row); cause != nil && len(failures) < maxReportedRows {
 				failures = append(failures, &Error{Column: c.name, Index: -1, Key: row.key, Err: cause})
@@ -103,95 +123,12 @@ func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progres
 		}
 		return err
 	})
+
+	seemsComplete := err == nil && len(failures) == 0 && len(versions) > 0
+	if seemsComplete {
+		err = pages.checkComplete(ctx, opts.After, versions)
+	}
 	return progress, errors.Join(append([]error{c.wrap(err)}, failures...)...)
-}
-
-func (c *Column) forEachPage(ctx context.Context, db DB, opts RewrapOptions, visit func([]*storedRow) error) error {
-	if opts.PageRows < 0 {
-		return errors.New("RewrapOptions.PageRows must not be negative")
-	}
-
-	statements := c.statements(opts)
-	for after := opts.After; ; {
-		page, err := statements.readPage(ctx, db, after)
-		if err != nil {
-			return fmt.Errorf("read rows: %w", err)
-		}
-		if len(page) == 0 {
-			return nil
-		}
-
-		if err := visit(page); err != nil {
-			return err
-		}
-		after = page[len(page)-1].handle
-	}
-}
-
-// rewrapStatements holds the SQL of one run.
-type rewrapStatements struct {
-	columns, firstPage, nextPage, update string
-	noRow, oneRow                        string // these select only the value
-	// rawKey selects the key without its declared type. SQLite drivers parse the text in a date column, and send the
-	// time back in another format, which selects no row.
-	rawKey string
-}
-
-func (c *Column) statements(opts RewrapOptions) rewrapStatements {
-	d := cmp.Or(opts.Dialect, c.cfg.Dialect)
-	table, key, value := c.identifiers(d, cmp.Or(opts.Schema, c.cfg.Schema), cmp.Or(opts.Key, c.cfg.Key, "id"))
-	read := fmt.Sprintf(" FROM %s WHERE %s IS NOT NULL", table, value)
-	order := fmt.Sprintf(" ORDER BY %s LIMIT %d", key, cmp.Or(opts.PageRows, defaultPageRows))
-	return rewrapStatements{
-		columns:   "SELECT " + key + ", " + value,
-		rawKey:    fmt.Sprintf(", COALESCE(%s, %[1]s)", key),
-		firstPage: read + order,
-		nextPage:  read + " AND " + key + " > " + d.parameter(1) + order,
-		noRow:     fmt.Sprintf("SELECT %s FROM %s WHERE 1 = 0", value, table),
-		oneRow:    fmt.Sprintf("SELECT %s FROM %s WHERE %s = %s", value, table, key, d.parameter(1)),
-		update: fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s = %s AND %s = %s",
-			table, d.quote(c.cfg.Name), d.parameter(1), key, d.parameter(2), value, d.parameter(3)),
-	}
-}
-
-// readPage reads the rows that follow the key "after", or the first rows if it is nil.
-func (s rewrapStatements) readPage(ctx context.Context, db DB, after any) ([]*storedRow, error) {
-	page, err := s.read(ctx, db, after, "")
-	if slices.ContainsFunc(page, func(row *storedRow) bool { _, parsed := row.key.(time.Time); return parsed }) {
-		return s.read(ctx, db, after, s.rawKey)
-	}
-	return page, err
-}
-
-// read is readPage with an optional third column, which holds the rows' handles.
-func (s rewrapStatements) read(ctx context.Context, db DB, after any, handle string) ([]*storedRow, error) {
-	query, args := s.nextPage, []any{after}
-	if after == nil {
-		query, args = s.firstPage, nil
-	}
-	rows, err := db.QueryContext(ctx, s.columns+handle+query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = rows.Close() }() // rows.Err reports failures
-	var page []*storedRow
-	for rows.Next() {
-		row := new(storedRow)
-		if handle != "" {
-			err = rows.Scan(&row.key, &row.stored, &row.handle)
-		} else {
-			err = rows.Scan(&row.key, &row.stored)
-			row.handle = row.key
-		}
-		if err != nil {
-			return nil, err
-		}
-		if row.key == nil {
-			return nil, errors.New("a row's key is NULL; set RewrapOptions.Key to the primary key")
-		}
-		page = append(page, row)
-	}
-	return page, rows.Err()
 }
 
 // rewrapPage sets the result of each row.

@@ -31,7 +31,9 @@ const (
 )
 
 const (
-	skipLocked = " FOR UPDATE SKIP LOCKED"
+	// FOR UPDATE would also conflict with a PostgreSQL transaction that has only written a foreign key to the row.
+	postgreSQLLock = " FOR NO KEY UPDATE SKIP LOCKED"
+	mySQLLock      = " FOR UPDATE SKIP LOCKED"
 
 	// These queries take the schema, the table and the column.
 	postgreSQLWidth = `SELECT character_maximum_length FROM information_schema.columns
@@ -50,32 +52,40 @@ var errAltered = errors.New("the column did not keep the value as it was written
 
 // rowWriter replaces stored values without losing one. It locks one row at a time, and skips rows that are locked.
 type rowWriter struct {
-	column     *Column
-	db         DB
-	statements rewrapStatements
+	*table
 
-	width       int  // in characters; 0 if unlimited or unknown
-	skipsLocked bool // SQLite and older versions of MySQL cannot
+	column     *Column
+	width      int    // in characters; 0 if unlimited or unknown
+	lockClause string // empty for SQLite and older versions of MySQL, which cannot skip locked rows
 }
 
 // newRowWriter checks the column. A query that the database does not understand only leaves a fact unknown.
-func (c *Column) newRowWriter(ctx context.Context, db DB, opts RewrapOptions) (*rowWriter, error) {
-	w := &rowWriter{column: c, db: db, statements: c.statements(opts)}
-	place := []any{cmp.Or(opts.Schema, c.cfg.Schema), c.cfg.Table, c.cfg.Name}
+func (c *Column) newRowWriter(ctx context.Context, t *table) (*rowWriter, error) {
+	w := &rowWriter{table: t, column: c}
+	place := []any{t.cfg.Schema, t.cfg.Table, t.cfg.Name}
 
-	widthQuery := postgreSQLWidth
-	if cmp.Or(opts.Dialect, c.cfg.Dialect) == MySQL {
-		widthQuery = mySQLWidth
-		if trigger, _ := queryText(ctx, db, mySQLTriggerWithoutRollback, place...); trigger != "" {
+	var width string
+	switch t.engine {
+	case postgreSQLEngine:
+		width, _ = queryText(ctx, t.db, postgreSQLWidth, place...)
+		w.lockClause = postgreSQLLock
+
+	case mySQLEngine:
+		if trigger, _ := queryText(ctx, t.db, mySQLTriggerWithoutRollback, place...); trigger != "" {
 			return nil, fmt.Errorf("the trigger %s may change the column, and the table cannot roll back; drop the "+
 				"trigger, or convert the table to InnoDB", trigger)
 		}
-	}
-	width, _ := queryText(ctx, db, widthQuery, place...)
-	w.width, _ = strconv.Atoi(width)
+		width, _ = queryText(ctx, t.db, mySQLWidth, place...)
 
-	_, err := queryText(ctx, db, w.statements.noRow+skipLocked)
-	w.skipsLocked = errors.Is(err, sql.ErrNoRows)
+		_, err := queryText(ctx, t.db, fmt.Sprintf("SELECT %s FROM %s WHERE 1 = 0", t.value, t.name)+mySQLLock)
+		if errors.Is(err, sql.ErrNoRows) {
+			w.lockClause = mySQLLock
+		}
+
+	case sqliteEngine: // enforces no width, and locks the whole database
+	}
+
+	w.width, _ = strconv.Atoi(width)
 	return w, nil
 }
 
@@ -164,7 +174,7 @@ func (w *rowWriter) atomically(ctx context.Context, work func(DB) error) error {
 
 // replace writes a row's new value and reads it back.
 func (w *rowWriter) replace(ctx context.Context, db DB, row *storedRow) (outcome, error) {
-	if w.skipsLocked {
+	if w.lockClause != "" {
 		if result, err := w.lock(ctx, db, row); result != unprocessed || err != nil {
 			return result, err
 		}
@@ -175,7 +185,7 @@ func (w *rowWriter) replace(ctx context.Context, db DB, row *storedRow) (outcome
 		return changed, err
 	}
 
-	stored, err := queryText(context.WithoutCancel(ctx), db, w.statements.oneRow, row.handle)
+	stored, err := queryText(context.WithoutCancel(ctx), db, w.selectValue(), row.handle)
 	differs := err == nil && stored != value
 	if differs || errors.Is(err, sql.ErrNoRows) {
 		return unprocessed, errAltered
@@ -186,10 +196,10 @@ func (w *rowWriter) replace(ctx context.Context, db DB, row *storedRow) (outcome
 // lock returns unprocessed if it has locked the row, and the row still holds the bytes that were read.
 func (w *rowWriter) lock(ctx context.Context, db DB, row *storedRow) (outcome, error) {
 	result := unprocessed
-	stored, err := queryText(ctx, db, w.statements.oneRow+skipLocked, row.handle)
+	stored, err := queryText(ctx, db, w.selectValue()+w.lockClause, row.handle)
 	if errors.Is(err, sql.ErrNoRows) {
 		result = locked
-		stored, err = queryText(ctx, db, w.statements.oneRow, row.handle)
+		stored, err = queryText(ctx, db, w.selectValue(), row.handle)
 	}
 
 	differs := err == nil && stored != row.stored
@@ -202,7 +212,7 @@ func (w *rowWriter) lock(ctx context.Context, db DB, row *storedRow) (outcome, e
 // restore makes sure that a row that did not read back has its former value. It returns nil only if the application has
 // written or deleted the row in between, which is possible without a transaction.
 func (w *rowWriter) restore(ctx context.Context, row *storedRow) error {
-	stored, err := queryText(ctx, w.db, w.statements.oneRow, row.handle)
+	stored, err := queryText(ctx, w.db, w.selectValue(), row.handle)
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil
 	}
@@ -216,7 +226,7 @@ func (w *rowWriter) restore(ctx context.Context, row *storedRow) error {
 		}
 		if err == nil {
 			_, err = w.update(ctx, w.db, row, stored, row.stored)
-			stored, _ = queryText(ctx, w.db, w.statements.oneRow, row.handle)
+			stored, _ = queryText(ctx, w.db, w.selectValue(), row.handle)
 		}
 	}
 
@@ -230,7 +240,9 @@ func (w *rowWriter) restore(ctx context.Context, row *storedRow) error {
 
 // update reports whether the row held the old value.
 func (w *rowWriter) update(ctx context.Context, db DB, row *storedRow, old, value string) (bool, error) {
-	statement, err := db.PrepareContext(ctx, w.statements.update)
+	d := w.cfg.Dialect
+	statement, err := db.PrepareContext(ctx, fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s = %s AND %s = %s",
+		w.name, d.quote(w.cfg.Name), d.parameter(1), w.key, d.parameter(2), w.value, d.parameter(3)))
 	if err != nil {
 		return false, err
 	}

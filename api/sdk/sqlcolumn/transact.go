@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"slices"
 	"sync"
@@ -78,15 +77,11 @@ func (c *Column) track(ctx context.Context, stored ...sql.NullString) error {
 	})
 	switch {
 	case !slices.ContainsFunc(stored, func(value sql.NullString) bool { return value.Valid }): // NULL is bound to nothing
-	case tracked && c.cfg.Key == "":
-		return c.wrap(errors.New("the row cannot be checked; set Config.Key to the column that holds the row key"))
-	case !tracked && c.cfg.Key != "":
+	case c.cfg.Key == "":
+		return c.wrap(errors.New("the row-bound write cannot be checked; set Config.Key to the column that holds the " +
+			"row key, and write inside sqlcolumn.Transact"))
+	case !tracked:
 		return c.wrap(errNoTransaction)
-	case !tracked: // programs written for earlier releases must keep working
-		c.uncheckedWarning.Do(func() {
-			slog.WarnContext(ctx, "CryptoServe row-bound writes are unchecked, and become unreadable if the database "+
-				"changes the key; set Config.Key and use sqlcolumn.Transact", "column", c.name)
-		})
 	}
 	return nil
 }

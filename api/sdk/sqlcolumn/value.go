@@ -130,7 +130,7 @@ func (c *Column) decrypt(ctx context.Context, src any) (sql.NullString, error) {
 		if len(items) > 1 {
 			return c.app.DecryptBatch(ctx, c.cfg.Context, items)
 		}
-		// The single operation can use a message key or be coalesced.
+		// Decrypt can be coalesced. Unlike Open, it always asks a node, so revocations and the audit log apply.
 		plaintext, err := c.app.Decrypt(ctx, c.cfg.Context, ciphertext, sdk.Bind(items[0].AssociatedData))
 		return []sdk.Result{{Data: plaintext, Err: err}}, nil
 	}

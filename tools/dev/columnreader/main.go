@@ -35,6 +35,7 @@ type options struct {
 	insert, rewrap bool
 	count          bool
 	handle         string
+	pageRows       int
 }
 
 func main() {
@@ -66,7 +67,8 @@ func main() {
 	flag.BoolVar(&o.insert, "insert", false, "make -set insert the row")
 	flag.BoolVar(&o.rewrap, "rewrap", false, "rewrap the column and print the totals")
 	flag.BoolVar(&o.count, "count", false, "print the number of rows by key version")
-	flag.StringVar(&o.handle, "handle", "db", "what -rewrap works on: db, tx, or minimal for a handle without transactions")
+	flag.StringVar(&o.handle, "handle", "db", "what -rewrap and -count work on: db, tx, or minimal (no transactions)")
+	flag.IntVar(&o.pageRows, "page-rows", 0, "rows that -rewrap reads at a time")
 	flag.Parse()
 
 	if o.driver == "mysql" {
@@ -95,11 +97,8 @@ func run(o *options) error {
 	}
 	defer func() { _ = db.Close() }() // no statement is in progress
 	switch {
-	case o.rewrap:
-		return rewrap(ctx, db, column, o.handle)
-	case o.count:
-		counts, err := column.CountVersions(ctx, db, sqlcolumn.RewrapOptions{})
-		return errors.Join(err, json.NewEncoder(os.Stdout).Encode(counts))
+	case o.rewrap || o.count:
+		return maintain(ctx, db, column, o)
 	case o.set != nil:
 		return sqlcolumn.Transact(ctx, db, nil, func(ctx context.Context, tx *sql.Tx) error {
 			return write(ctx, tx, column, o)
@@ -176,9 +175,10 @@ func read(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options)
 	return out.Flush()
 }
 
-func rewrap(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, kind string) error {
+// maintain counts or rewraps the column.
+func maintain(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options) error {
 	var handle sqlcolumn.DB = db
-	switch kind {
+	switch o.handle {
 	case "minimal":
 		handle = struct{ sqlcolumn.DB }{db}
 	case "tx":
@@ -190,7 +190,12 @@ func rewrap(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, kind stri
 		handle = tx
 	}
 
-	totals, err := column.Rewrap(ctx, handle, sqlcolumn.RewrapOptions{})
+	if !o.rewrap {
+		counts, err := column.CountVersions(ctx, handle, sqlcolumn.RewrapOptions{})
+		return errors.Join(err, json.NewEncoder(os.Stdout).Encode(counts))
+	}
+
+	totals, err := column.Rewrap(ctx, handle, sqlcolumn.RewrapOptions{PageRows: o.pageRows})
 	printed := map[string]any{
 		"rewrapped": totals.Rewrapped, "current": totals.Current, "changed": totals.Changed, "failed": totals.Failed,
 	}
