@@ -22,7 +22,7 @@ _PAIRS = "_blind_indexes"  # table attribute: pairs of an encrypted column and i
 _EXTENDED = "_sets_blind_indexes"  # marks the copy of a statement that also sets the indexes
 
 
-class BlindIndex(sqlalchemy.TypeDecorator):  # type: ignore[misc]
+class BlindIndex(sql_guard.Protected):
     """The type of the column that makes an EncryptedString searchable: ``Column(BlindIndex("email", key="index"))``.
 
     ``column`` is the name of the encrypted column in the same table. ``key`` and ``version`` select an HMAC key
@@ -36,7 +36,12 @@ class BlindIndex(sqlalchemy.TypeDecorator):  # type: ignore[misc]
         if version < 1:
             raise ValueError("the key version of a blind index must be at least 1")
         self.column, self.key, self.version = column, key, version
+        sql_guard.install()
         super().__init__(128)  # HMAC-SHA512 in hex
+
+    def protection(self) -> Tuple[object, ...]:
+        """Matches no other type, because a variant would hide the index from its column."""
+        return (id(self),)
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.column!r}, key={self.key!r}, version={self.version!r})"

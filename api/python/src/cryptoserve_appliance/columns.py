@@ -124,6 +124,11 @@ class EncryptedString(Encrypted):
         """Returns the context and the associated data of new values."""
         return self.context, self._binding(self.bound)
 
+    def protection(self) -> Tuple[object, ...]:
+        """Returns the class and every option but the length."""
+        binding = self.associated_data, self.bound, self.migrating, self._given_name
+        return type(self), self.context, self.strict, self.converting, binding
+
     def value_job(self) -> column_batches.Job:
         """Returns the batch job that gives a written value its stored form."""
         return (fields.keep_plaintext_all,) if self.converting else (fields.encrypt_all, *self.encoding())
@@ -271,6 +276,9 @@ def _attach(column: Any, table: Any) -> None:
         return
     if isinstance(column.type, EncryptedString):
         column.type.attach(column, table)
+    for inner in sql_guard.inner_types(column.type):
+        if isinstance(inner, EncryptedString):
+            inner.used_in.add(f"{table.name}.{column.name}")
     if any(isinstance(other.type, BlindIndex) for other in table.columns):
         blind_index.link(table)
 

@@ -7,7 +7,7 @@ values, and anything it computes itself would be stored as plaintext. A column t
 
 from __future__ import annotations
 
-from typing import Any, Callable, Dict, Iterable, Iterator, List, NoReturn, Optional, Tuple
+from typing import Any, Callable, Dict, Iterable, Iterator, List, NoReturn, Optional, Set, Tuple
 
 import sqlalchemy
 from sqlalchemy import event, exc
@@ -39,7 +39,15 @@ def _reject(use: str) -> NoReturn:
     )
 
 
-class Encrypted(sqlalchemy.TypeDecorator):  # type: ignore[misc]
+class Protected(sqlalchemy.TypeDecorator):  # type: ignore[misc]
+    """The base of the column types that keep plaintext out of the database."""
+
+    def protection(self) -> Tuple[object, ...]:
+        """Returns a value that is equal for two types only if one can be a dialect variant of the other."""
+        return (type(self),)
+
+
+class Encrypted(Protected):
     """The base of the column types that store ciphertext."""
 
     impl: Any = sqlalchemy.String
@@ -80,6 +88,45 @@ def encrypted_type(element: Any) -> Optional[Encrypted]:
             return kind
         kind = kind.impl
     return None
+
+
+def inner_types(kind: Any) -> Iterator[Any]:
+    """Yields the types that convert a type's values in any dialect, looking through variants, decorators and arrays."""
+    is_variant = isinstance(kind, getattr(sqlalchemy.types, "Variant", ()))  # version 1.4
+    variants = kind.mapping if is_variant else vars(kind).get("_variant_mapping", {})
+    for variant in variants.values():
+        yield from inner_types(variant)
+
+    if isinstance(kind, sqlalchemy.ARRAY):
+        yield from inner_types(kind.item_type)
+    elif isinstance(kind, sqlalchemy.TypeDecorator) and not isinstance(kind, Protected):
+        yield from inner_types(kind.impl)
+    else:
+        yield kind
+
+
+def _protections(kind: Any) -> Set[Optional[Tuple[object, ...]]]:
+    return {inner.protection() if isinstance(inner, Protected) else None for inner in inner_types(kind)}
+
+
+def _check_variants(kind: Any, subject: str) -> None:
+    """Rejects a type whose protection depends on the dialect. A variant replaces the whole type."""
+    if len(_protections(kind)) > 1:
+        raise EncryptedColumnError(
+            f"{subject} has a dialect variant that would bypass or change its encryption or blind index",
+            hint="remove with_variant, and choose the database type with length or in a migration",
+        )
+
+
+def _check_parameter_type(kind: Any, dialect: Any) -> None:
+    _check_variants(kind, "the type of a parameter")
+
+    is_protected = None not in _protections(kind)
+    if is_protected and None in _protections(kind.dialect_impl(dialect)):
+        raise EncryptedColumnError(
+            f"{type(kind).__name__} replaces its encrypted type in {dialect.name}, so it would store plaintext",
+            hint="remove load_dialect_impl, or override it in a subclass of the encrypted type",
+        )
 
 
 def _operands(element: Any) -> Iterator[Any]:
@@ -145,6 +192,9 @@ def _check_select(select: Any) -> None:
 
 def check_value(column: Any, value: Any) -> None:
     """Accepts only values that the column's type encrypts, and copies of ciphertext that it can decrypt."""
+    if column is not None:
+        _check_variants(column.type, f"the column {column.name}")
+
     target = encrypted_type(column)
     if target is None:
         return
@@ -263,6 +313,8 @@ def check(compiled: Any) -> None:
     if isinstance(state.statement, expression.Insert) and is_batch_copy(state.statement.table):
         return
     _check_tree(state.statement)  # the Core statement that the ORM produced
+    for parameter in compiled.bind_names:
+        _check_parameter_type(parameter.type, compiled.dialect)
     for further in CHECKS:
         further(compiled)
     setattr(compiled, _CHECKED, True)
@@ -280,6 +332,7 @@ def _hide_parameters(context: Any) -> None:
 
 
 def _check_column(column: Any, table: Any) -> None:
+    _check_variants(column.type, f"the column {column.name}")
     if not encrypted_type(column) or is_batch_copy(table):
         return
     if column.primary_key:
