@@ -10,6 +10,7 @@ from typing import Any, Callable, Iterator, Optional, Type, TypeVar
 
 from . import model_guard
 from .fields import MARK as MARK
+from .fields import Sealed
 from .fields import configure as configure
 from .fields import seal as seal
 from .fields import unseal as unseal
@@ -20,11 +21,13 @@ M = TypeVar("M")
 class EncryptedStr(model_guard.EncryptedType):
     """The type of a Pydantic field that holds its value encrypted: ``email: EncryptedStr["user-pii"]``.
 
-    Attributes and dumps are ciphertext with Pydantic 1 and 2. ``unseal`` decrypts them.
+    Attributes and dumps are ciphertext with Pydantic 1 and 2. ``unseal`` decrypts them. Submitted ciphertext is
+    rejected; see ``encrypted_field``.
     """
 
     context: str
     associated_data: Optional[bytes] = None
+    accept_ciphertext = False
 
     def __new__(cls, context: str) -> Any:
         return cls.__class_getitem__(context)
@@ -35,7 +38,11 @@ class EncryptedStr(model_guard.EncryptedType):
 
     @classmethod
     def _seal(cls, value: Any) -> str:
-        return seal(value, cls.context, cls.associated_data)
+        return seal(value, cls.context, cls.associated_data, accept_ciphertext=cls.accept_ciphertext)
+
+    @classmethod
+    def _validate(cls, value: Any, handler: Callable[[Any], Any]) -> str:
+        return cls._seal(value if isinstance(value, Sealed) else handler(value))  # the handler returns a plain str
 
     @classmethod
     def __get_validators__(cls) -> Iterator[Callable[[object], str]]:
@@ -51,20 +58,24 @@ class EncryptedStr(model_guard.EncryptedType):
         # Encrypt during serialization too, because plaintext can bypass validation, as when a list is changed in
         # place.
         dump = core_schema.plain_serializer_function_ser_schema(cls._seal, return_schema=text)
-        return core_schema.no_info_after_validator_function(cls._seal, text, serialization=dump)
+        return core_schema.no_info_wrap_validator_function(cls._validate, text, serialization=dump)
 
 
-def encrypted_field(context: str, associated_data: Optional[bytes] = None) -> Any:
-    """The same as EncryptedStr[context], with optional associated data that ``unseal`` must then be given."""
+def encrypted_field(context: str, associated_data: Optional[bytes] = None, *, accept_ciphertext: bool = False) -> Any:
+    """The same as EncryptedStr[context], with optional associated data that ``unseal`` must then be given.
+
+    ``accept_ciphertext`` lets a model load its own dumps. Never use it for untrusted input.
+    """
     kind: Any = EncryptedStr(context)
-    kind.associated_data = associated_data
+    kind.associated_data, kind.accept_ciphertext = associated_data, accept_ciphertext
     return kind
 
 
-def encrypt_fields(**contexts: str) -> Callable[[Type[M]], Type[M]]:
+def encrypt_fields(*, accept_ciphertext: bool = False, **contexts: str) -> Callable[[Type[M]], Type[M]]:
     """Makes a Pydantic model encrypt fields after validation: ``@encrypt_fields(email="user-pii")``.
 
-    ``unseal`` decrypts them. An unknown field name or a non-string value raises TypeError.
+    ``unseal`` decrypts them. An unknown field name or a non-string value raises TypeError. ``accept_ciphertext`` is
+    as in ``encrypted_field``.
     """
 
     def decorate(model: Type[M]) -> Type[M]:
@@ -78,7 +89,10 @@ def encrypt_fields(**contexts: str) -> Callable[[Type[M]], Type[M]]:
         # A recursive model is modified in place rather than subclassed, because its nested instances would still use
         # the original class and would not be encrypted.
         sealed: Type[M] = model if model_guard.is_recursive(model) else kind(model.__name__, (model,), members)
-        declared = {known[name]: EncryptedStr(contexts[name]) for name in contexts}
+        declared = {
+            known[name]: encrypted_field(context, accept_ciphertext=accept_ciphertext)
+            for name, context in contexts.items()
+        }
         setattr(sealed, model_guard.DECLARED, {**getattr(model, model_guard.DECLARED, {}), **declared})
         model_guard.protect(sealed)
         return sealed

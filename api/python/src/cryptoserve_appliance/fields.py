@@ -16,7 +16,7 @@ from binascii import a2b_base64, b2a_base64
 from concurrent.futures import Future
 from typing import Any, Callable, Dict, List, NamedTuple, Optional, Sequence, Tuple, Union
 
-from . import batches, calls, nodes
+from . import batches, calls, forms, nodes
 from .errors import CryptoServeError, DecryptionError, KeyStateError, MalformedRequestError
 from .operations import Operations
 from .protocol import Steps
@@ -43,6 +43,11 @@ class Sealed(str):
     context: str
     associated_data: Optional[bytes]
     genuine: bool  # this SDK encrypted it, as opposed to receiving it as input
+
+    def strip(self, chars: Optional[str] = None, /) -> str:
+        """Keeps the class if nothing is removed, so that a validator that trims its field does not lose it."""
+        stripped = super().strip(chars)
+        return self if stripped == self else stripped
 
 
 def configure(
@@ -181,20 +186,27 @@ def keep_plaintext_all(values: Sequence[str]) -> List[Result]:
     return [rejection if looks_encrypted(value) else value for value in values]
 
 
+def _decrypt_one(operations: Operations, text: str, context: str, associated_data: Optional[bytes]) -> Steps[Result]:
+    """Decrypts a value of any size on a node. Unlike ``decrypt``, it never uses a message key."""
+    try:
+        ciphertext, _ = forms.decode_text(text.encode())
+    except ValueError:
+        return DecryptionError("the ciphertext is not base64", hint="restore the value")
+
+    try:
+        decrypted = yield from operations.decrypt_result(ciphertext, context, associated_data)
+    except (DecryptionError, KeyStateError) as error:
+        return error
+    return _text(decrypted.plaintext)
+
+
 def decrypt_all(context: str, associated_data: Optional[bytes], values: Sequence[str]) -> List[Result]:
-    """Decrypts values in the stored format."""
+    """Decrypts values in the stored format, always on a node, so that revocations and the audit log apply."""
 
     def work(operations: Operations, part: Sequence[str]) -> Steps[List[Result]]:
         texts = [_base64_of(value) for value in part]
-        if len(part) == 1:  # the single operation can use a message key or a stream
-            try:
-                return [(yield from operations.decrypt_string(texts[0], context, associated_data))]
-            except (DecryptionError, KeyStateError) as error:
-                return [error]
-            except CryptoServeError as error:
-                if type(error) is not CryptoServeError or error.status_code:
-                    raise
-                return [DecryptionError(str(error), hint="restore the value")]  # it is not base64 or not UTF-8
+        if len(part) == 1:
+            return [(yield from _decrypt_one(operations, texts[0], context, associated_data))]
         if max(map(len, part)) <= LARGE:
             items, shared = _items("ciphertext", texts, associated_data), {"context": context}
             try:
@@ -310,13 +322,26 @@ def encrypt(value: object, context: str, associated_data: Optional[bytes]) -> st
     return only(encrypt_all(context, associated_data, [value]))
 
 
-def seal(value: str, context: str, associated_data: Optional[bytes] = None) -> str:
-    """Encrypts the value of a field, unless it is encrypted already."""
+def seal(value: str, context: str, associated_data: Optional[bytes] = None, *, accept_ciphertext: bool = False) -> str:
+    """Encrypts the value of a field. An object that this function returned is passed through.
+
+    Any other ciphertext raises ValueError, because a user could submit a stolen one and be shown its plaintext. With
+    ``accept_ciphertext``, it is passed through too.
+    """
     if isinstance(value, Sealed):
         return value
-    genuine = not is_ciphertext(value)
-    sealed = Sealed(encrypt(value, context, associated_data) if genuine else value)
-    sealed.context, sealed.associated_data, sealed.genuine = context, associated_data, genuine
+
+    is_text = isinstance(value, str)  # encrypt rejects other types
+    readable = is_text and is_sealed(value) and is_ciphertext(MARK + _base64_of(value))
+    from_vault = is_text and _VAULT_CIPHERTEXT.fullmatch(value) is not None
+    if (readable or from_vault) and not accept_ciphertext:
+        raise ValueError(  # the type that Pydantic reports as a validation error
+            "an encrypted field does not accept ciphertext; submit the plaintext, or declare the field with "
+            "accept_ciphertext=True in a model that loads only trusted data, such as its own dumps"
+        )
+
+    sealed = Sealed(value if readable else encrypt(value, context, associated_data))
+    sealed.context, sealed.associated_data, sealed.genuine = context, associated_data, not readable
     return sealed
 
 

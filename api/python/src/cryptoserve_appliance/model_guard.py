@@ -7,6 +7,7 @@ have an encrypted field. Pydantic dataclasses are hooked likewise. Other classes
 
 from __future__ import annotations
 
+import copy
 import functools
 import importlib
 import re
@@ -14,6 +15,8 @@ import sys
 import types
 from collections import deque
 from typing import Annotated, Any, Callable, Dict, ForwardRef, Iterable, Mapping, Tuple, Union, get_args, get_origin
+
+from .fields import Sealed
 
 DECLARED = "__encrypted_fields__"  # class attribute: the fields that a decorator declared, and their types
 _NAMES = "__encrypted_names__"  # class attribute: the names of all encrypted fields
@@ -195,6 +198,27 @@ def _wrap(model: Any, names: Iterable[str], around: Callable[..., Any]) -> None:
         setattr(model, name, classmethod(wrapper_of(method.__func__)) if bound else wrapper_of(method))
 
 
+def _keep_sealed(value: Any, handler: Callable[[Any], Any]) -> Any:
+    validated = handler(value)
+    return value if isinstance(value, Sealed) and validated == value else validated
+
+
+def _pass_sealed_values(model: Any, names: Iterable[str]) -> bool:
+    """Stops Pydantic 2 from converting a Sealed input to str, which would make it a submitted ciphertext.
+
+    Returns whether a field has changed.
+    """
+    from pydantic import WrapValidator  # type: ignore[attr-defined,unused-ignore]
+
+    keep, fields = WrapValidator(_keep_sealed), model.model_fields
+    missing = [name for name in names if name in fields and keep not in fields[name].metadata]
+    for name in missing:
+        field = copy.copy(fields[name])  # a base class may share it
+        field.metadata = [*field.metadata, keep]
+        fields[name] = field
+    return bool(missing)
+
+
 def protect(model: Any) -> None:
     """Makes every way of setting an encrypted field of a model class encrypt the value or raise."""
     declared: Dict[str, Any] = {}
@@ -209,10 +233,10 @@ def protect(model: Any) -> None:
     if _is_v2(model):
         _wrap(model, ["model_copy", "copy"], _encrypt_result)
         _wrap(model, ["model_post_init"], _encrypt_before)  # runs after validation and in model_construct
-        if not model.__pydantic_post_init__:
-            model.__pydantic_post_init__ = "model_post_init"
-            if model.__pydantic_complete__:
-                model.model_rebuild(force=True)
+        changed = _pass_sealed_values(model, declared) or not model.__pydantic_post_init__
+        model.__pydantic_post_init__ = model.__pydantic_post_init__ or "model_post_init"
+        if changed and model.__pydantic_complete__:
+            model.model_rebuild(force=True)
     else:
         _wrap(model, ["construct", "copy"], _encrypt_result)
         _wrap(model, ["_iter"], _encrypt_before)  # used by dict and json; a list may have been changed in place
