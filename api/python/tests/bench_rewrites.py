@@ -1,4 +1,7 @@
-"""Compares backfill with that of release 1.5.0 on PostgreSQL. It runs only when named: make bench-columns."""
+"""Measures how rewrites and counts scale, and compares backfill with that of release 1.5.0.
+
+It runs only when named: make bench-columns.
+"""
 
 import statistics
 import subprocess
@@ -8,11 +11,12 @@ from typing import Any, Dict, List
 
 import pytest
 
-from cryptoserve_appliance.fastapi import backfill, rewrap
+from cryptoserve_appliance.fastapi import backfill, count_versions, rewrap
 
 from .conftest import ROOT, Node
-from .databases import execute
+from .databases import execute, on
 from .test_column_migration import people, rotate, stored
+from .test_column_paging import KINDS, PAIRS, fill_pairs, reads_of
 
 RELEASED = "7c3804ce:api/python/src/cryptoserve_appliance/column_rewrap.py"
 ROUNDS = 2
@@ -52,3 +56,25 @@ def test_rewrites(engine: Any, node: Node, request: pytest.FixtureRequest) -> No
         backfill(engine, TABLE.c.v)
         print(f"peak memory for {size} rows: {tracemalloc.get_traced_memory()[1] / 1e6:.1f} MB")
         tracemalloc.stop()
+
+
+@on(KINDS)
+def test_scaling(db: Any, node: Node, request: pytest.FixtureRequest) -> None:
+    """Ten times the rows take at most 12 times the reads with a composite key, and no more memory to count."""
+    rows = request.config.getoption("--rows")
+    reads, memory = [], []
+    for size in rows // 10, rows:
+        fill_pairs(db, size)
+        rotate(node)
+        reads.append(reads_of(db, lambda: rewrap(db, PAIRS.c.v)))
+
+        count_versions(db, PAIRS.c.v)  # fills the caches of compiled statements
+        tracemalloc.start()
+        assert list(count_versions(db, PAIRS.c.v).values()) == [size]
+        memory.append(tracemalloc.get_traced_memory()[1])
+        tracemalloc.stop()
+
+    print(f"\n{db.kind}, {rows // 10} and {rows} rows: reads {reads}, ratio {reads[1] / reads[0]:.2f}")
+    print(f"peak memory of the count: {memory[0] / 1e6:.2f} and {memory[1] / 1e6:.2f} MB")
+    assert reads[1] <= 12 * reads[0]
+    assert memory[1] <= 1.2 * memory[0]

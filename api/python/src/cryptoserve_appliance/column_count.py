@@ -1,26 +1,61 @@
-"""Counts the stored values of an encrypted column by key version."""
+"""Counts the stored values of an encrypted column by key version.
+
+The count permits destroying a key, so it must not share a rewrite's blind spots. It uses no key, order or condition,
+and nothing of the model but the names. One statement reads the whole table.
+"""
 
 from __future__ import annotations
 
 import collections
-from typing import Any, Dict
+from typing import Any, Counter, Dict, Iterator, Sequence
 
-from . import column_catalog, fields
-from .column_walk import Rows
+import sqlalchemy
+
+from . import column_access, column_catalog, fields
+
+_FETCH_SIZE = 1000  # rows in memory
+_MYSQL_NO_LIMIT = "LIMIT 18446744073709551615"  # overrides sql_select_limit
 
 
 def count_versions(engine: Any, column: Any) -> Dict[str, int]:
     """Counts a column's rows by the ID of their key version. It writes nothing, and does not call the node.
 
     Unencrypted values count as "plaintext", and ciphertexts that name no version as "unknown". NULL is not counted.
+    It raises EncryptedColumnError if the database may hide rows, as with a view or row-level security.
     """
     binding = getattr(column, "row_binding", None)  # of an encrypted_attribute
     source = column_catalog.table_column(getattr(column.class_, binding.column) if binding else column)
+    column_access.require_supported(engine)
 
-    def version(stored: str) -> str:
-        if not fields.looks_encrypted(stored):
-            return "plaintext"
-        return fields.protection(stored).key_id or "unknown"
+    counts: Counter[str] = collections.Counter()
+    with column_access.transaction(engine) as connection:
+        column_access.require_all_rows(connection, source)
+        for rows in _scan(connection, source):
+            counts.update(_version(value) for value, in rows if value is not None)
+    return dict(counts)
 
-    chunks = Rows(engine, source).chunks(None, 1000)
-    return dict(collections.Counter(version(row[0]) for chunk in chunks for row in chunk))
+
+def _scan(connection: Any, source: Any) -> Iterator[Sequence[Any]]:
+    """Yields all values of a column, in batches from a server-side cursor."""
+    schema = column_catalog.schema_of(connection, source.table)
+    table = sqlalchemy.table(source.table.name, sqlalchemy.column(source.name), schema=schema)
+    query = str(sqlalchemy.select(table).compile(dialect=connection.dialect))
+    run = connection.exec_driver_sql
+
+    if connection.dialect.name == "postgresql":  # the drivers' own cursors do not work under AUTOCOMMIT
+        run(f"DECLARE cryptoserve_count NO SCROLL CURSOR FOR {query}")
+        while rows := run(f"FETCH {_FETCH_SIZE} FROM cryptoserve_count").all():
+            yield rows
+        return
+
+    if column_catalog.is_mysql(connection.dialect):
+        query = f"{query} {_MYSQL_NO_LIMIT}"
+    yield from run(query, execution_options={"stream_results": True}).partitions(_FETCH_SIZE)
+
+
+def _version(value: Any) -> str:
+    """Returns the label of a value, which may be binary, or in SQLite a number."""
+    stored = bytes(value).decode("latin-1") if isinstance(value, (bytes, bytearray, memoryview)) else str(value)
+    if not fields.looks_encrypted(stored):
+        return "plaintext"
+    return fields.protection(stored).key_id or "unknown"

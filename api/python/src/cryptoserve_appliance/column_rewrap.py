@@ -9,10 +9,10 @@ import sqlalchemy
 from . import blind_index, fields, row_models
 from .column_backfill import Backfill
 from .column_catalog import table_column
+from .column_keys import Key
 from .column_walk import CURRENT, Change, Rows, Walk
 from .column_walk import Progress as Progress
 from .column_walk import RewrapError as RewrapError  # noqa: F401
-from .column_writer import Key
 from .columns import EncryptedString
 from .errors import DecryptionError, KeyStateError
 from .sql_guard import EncryptedColumnError

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import itertools
 from dataclasses import dataclass, replace
-from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Tuple, Union
+from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Set, Tuple, Union
 
 import sqlalchemy
 from sqlalchemy import exc
 
-from . import blind_index, fields
-from .column_writer import Key, Write, Writer
+from . import blind_index, column_access, fields
+from .column_keys import Key, Keys, Stored
+from .column_writer import Write, Writer
 from .errors import CryptoServeError
 from .sql_guard import EncryptedColumnError
 
@@ -54,27 +55,37 @@ class Rows:
     """Reads the rows that have a value or an index. Each has the stored value, the extra columns, and then its key."""
 
     def __init__(self, engine: Any, source: Any, extra: Sequence[Any] = ()) -> None:
+        column_access.require_supported(engine)
         keys = list(source.table.primary_key.columns)
         if not keys:
             raise EncryptedColumnError(f"the table {source.table.name} has no primary key", hint="declare one")
-        if not isinstance(engine, sqlalchemy.engine.Engine):
-            raise TypeError(f"a rewrap or backfill needs an Engine to commit on, not {type(engine).__name__}")
 
-        # An untyped view of the table exposes the stored text, and applies no onupdate values.
+        # An untyped copy of the table exposes the stored values, and applies no onupdate values.
         written = [source, *(column for column in extra if isinstance(column.type, blind_index.BlindIndex))]
-        types = {c.name: c.type for c in (*keys, *extra)} | {c.name: sqlalchemy.Text() for c in written}
-        columns = [sqlalchemy.Column(name, kind) for name, kind in types.items()]
+        texts = {column.name: sqlalchemy.Text() for column in written}
+        stored = {column.name: Stored() for column in (*keys, *extra)} | texts
+        columns = [sqlalchemy.Column(name, kind) for name, kind in stored.items()]
         table = sqlalchemy.Table(source.table.name, sqlalchemy.MetaData(), *columns, schema=source.table.schema)
 
         self.engine, self.source = engine, table.c[source.name]
         self.written = [table.c[column.name] for column in written]
         self.keys = [table.c[column.name] for column in keys]
-        # SQLite can store a key in another spelling than the one that its type returns, such as an uppercase UUID.
-        raw = engine.dialect.name == "sqlite"
-        self.stored_keys = [sqlalchemy.column(key.name) if raw else key for key in self.keys]
+        self.stored_keys = Keys(self.keys, engine.dialect)
+        self._present = sqlalchemy.or_(*(column.isnot(None) for column in self.written))
 
-        others = [*(table.c[column.name] for column in extra), *self.stored_keys]
-        self._select = sqlalchemy.select(self.source, *(column.label(None) for column in others), *self.keys)
+        # The caller sees keys and extra columns with the model's types.
+        types = {column.name: column.type for column in (*keys, *extra)} | texts
+        typed = {name: sqlalchemy.type_coerce(table.c[name], kind) for name, kind in types.items()}
+        self._key_types = [types[column.name] for column in keys]
+        others = [*(typed[column.name] for column in extra), *self.keys, *(typed[column.name] for column in keys)]
+        self._select = sqlalchemy.select(self.source, *(column.label(f"c{n}_") for n, column in enumerate(others)))
+
+    def check(self) -> None:
+        """Rejects a table in which paging cannot reach every row."""
+        with column_access.transaction(self.engine) as connection:
+            column_access.require_all_rows(connection, self.source)
+            connection.execute(self._select.limit(0)).close()  # the database reports a missing table or column
+            self.stored_keys.check(connection, self._present)
 
     def key(self, row: Any) -> Key:
         """Returns a row's primary key."""
@@ -84,45 +95,63 @@ class Rows:
         """Returns a row's primary key in the spelling that selects it."""
         return tuple(row[-2 * len(self.keys) : -len(self.keys)])
 
+    def resumes_at(self, key: Key, stored_key: Key) -> bool:
+        """Whether a key selects the row that it was read from. The model's types may not restore its spelling."""
+        select = sqlalchemy.select(*self.keys).where(self.stored_keys.equal(key, self._key_types)).limit(2)
+        return [tuple(row) for row in self._fetch(select)] == [stored_key]
+
     def count(self, after: Optional[Key]) -> int:
         """Counts the rows after a key."""
         count = sqlalchemy.select(sqlalchemy.func.count()).select_from(self.source.table)
-        return int(self._fetch(count.where(self._after(self.keys, after)))[0][0])
+        return int(self._fetch(count.where(self._after(after)))[0][0])
 
     def chunks(self, after: Optional[Key], size: int) -> Iterator[Sequence[Any]]:
         """Yields the rows after a key, in order."""
-        select = self._select.order_by(*self.keys).limit(size)
-        remaining = self._after(self.keys, after)
-        while rows := self._fetch(select.where(remaining)):
+        select = self._select.order_by(*self.stored_keys.order).limit(size)
+        page = select.where(self._after(after))
+        while rows := self._fetch(page):
+            self._require_selectable(page, rows)
             yield rows
-            remaining = self._after(self.stored_keys, self.stored_key(rows[-1]))
+            page = select.where(self._present, self.stored_keys.after(self.stored_key(rows[-1])))
+
+    def _require_selectable(self, page: Any, rows: Sequence[Any]) -> None:
+        """Rejects a key that does not select its own row, such as an infinite date that is returned as finite."""
+        lost = self._unselectable(rows)
+        if lost:  # a row that was merely changed or deleted is not lost twice
+            lost &= self._unselectable(self._fetch(page))
+
+        not_a_number = any(part != part for row in rows for part in self.stored_key(row))
+        if lost or not_a_number:
+            raise self.stored_keys.unusable("has a value that the driver does not return exactly")
+
+    def _unselectable(self, rows: Sequence[Any]) -> Set[Tuple[Any, ...]]:
+        """Returns the value and stored key of each row that a search for its key does not find."""
+        select = sqlalchemy.select(self.source, *(column.label(None) for column in self.keys))
+        with column_access.transaction(self.engine) as connection:
+            found = self.stored_keys.look_up(connection, select, [self.stored_key(row) for row in rows])
+        return {(row[0], *self.stored_key(row)) for row in rows} - {tuple(row) for row in found}
 
     def longest(self, after: Optional[Key]) -> List[Any]:
         """Returns the rows with the longest ciphertext and the longest other value."""
-        select = self._select.where(self._after(self.keys, after))
+        select = self._select.where(self._after(after))
         select = select.order_by(sqlalchemy.func.octet_length(self.source).desc()).limit(1)
         encrypted = self.source.startswith(fields.MARK)
         return [*self._fetch(select.where(encrypted)), *self._fetch(select.where(~encrypted))]
 
     def matches(self, row: Any, text: str) -> bool:
         """Whether the database regards a row's value as equal to a text."""
-        same_row = [column == value for column, value in zip(self.stored_keys, self.stored_key(row))]
-        return bool(
-            self._fetch(self._select.where(*same_row, self.source == sqlalchemy.literal(text, blind_index.Uncast())))
-        )
+        same_row = self.stored_keys.equal(self.stored_key(row))
+        same_value = self.source == sqlalchemy.literal(text, blind_index.Uncast())
+        return bool(self._fetch(self._select.where(same_row, same_value)))
 
     def _fetch(self, select: Any) -> Any:
-        with self.engine.connect() as connection:
+        with column_access.transaction(self.engine) as connection:
             return connection.execute(select).all()
 
-    def _after(self, keys: List[Any], after: Optional[Key]) -> Any:
-        present = sqlalchemy.or_(*(column.isnot(None) for column in self.written))
+    def _after(self, after: Optional[Key]) -> Any:
         if after is None:
-            return present
-        if len(keys) == 1:
-            return present & (keys[0] > after[0])
-        values = [sqlalchemy.literal(value, key.type) for key, value in zip(keys, after)]
-        return present & (sqlalchemy.tuple_(*keys) > sqlalchemy.tuple_(*values))
+            return self._present
+        return self._present & self.stored_keys.after(after, self._key_types)
 
 
 class Walk:
@@ -151,6 +180,7 @@ class Walk:
     def _steps(self, after: Optional[Key], size: int) -> Iterator[bool]:
         """Checks the column, and then yields after each chunk."""
         rows = self._rows
+        rows.check()
         self._done = replace(self._done, total=rows.count(after))
         writer = Writer(rows.engine, rows.written, rows.stored_keys)
 
@@ -198,6 +228,7 @@ class Walk:
 
         locked = {write.key for write in outcome.locked}
         passed = [] if done.locked else list(itertools.takewhile(lambda key: key not in locked, keys))
+        resumable = bool(passed) and rows.resumes_at(keys[passed[-1]], passed[-1])
         self._done = replace(
             done,
             read=done.read + len(chunk),
@@ -206,7 +237,7 @@ class Walk:
             conflicts=done.conflicts + len(writes) - outcome.updated - len(outcome.rejected) - len(locked),
             failed=done.failed + tuple(keys[key] for key in errors),
             locked=done.locked + tuple(keys[write.key] for write in outcome.locked),
-            last_key=keys[passed[-1]] if passed else done.last_key,
+            last_key=keys[passed[-1]] if resumable else done.last_key,
         )
 
     def _require_complete(self) -> None:

@@ -15,14 +15,13 @@ from typing import Any, Dict, Iterator, List, NamedTuple, Sequence, Tuple
 import sqlalchemy
 from sqlalchemy import exc
 
-from . import autocommit, column_catalog
+from . import column_access, column_catalog
+from .column_keys import Key, Keys
 from .sql_guard import EncryptedColumnError
 
-Key = Tuple[Any, ...]
 Values = Dict[str, Any]  # by column name
 
 RETRY_DELAYS = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6)  # seconds before each further attempt on locked rows
-_KEY_PARAMETERS = 900  # per statement; older versions of SQLite allow 999
 _POSTGRESQL_LOCK_ERRORS = ("55P03", "40P01", "40001")
 _MYSQL_LOCK_ERRORS = (1020, 1205, 1213)
 
@@ -63,31 +62,6 @@ def _must_wait(dialect: Any) -> bool:
 
 
 @contextlib.contextmanager
-def _transaction(engine: Any) -> Iterator[Any]:
-    """Opens a real transaction, even under AUTOCOMMIT."""
-    with engine.begin() as connection:
-        run, driver, name = connection.exec_driver_sql, connection.connection, connection.dialect.name
-        mysql = column_catalog.is_mysql(connection.dialect)
-
-        if name == "sqlite":
-            explicit = not autocommit.in_transaction(connection)
-        else:
-            explicit = mysql or getattr(driver, "autocommit", None) is True
-        if explicit:
-            run("BEGIN IMMEDIATE" if name == "sqlite" else "BEGIN")
-
-        try:
-            yield connection
-            if explicit:
-                run("COMMIT")
-        except BaseException:
-            with contextlib.suppress(exc.SQLAlchemyError):  # the first error is the cause
-                if explicit:
-                    run("ROLLBACK")
-            raise
-
-
-@contextlib.contextmanager
 def _without_waiting(connection: Any) -> Iterator[None]:
     """Makes an update give up before the database would see a deadlock, if an index or a trigger needs another lock."""
     run = connection.exec_driver_sql
@@ -104,13 +78,14 @@ def _without_waiting(connection: Any) -> Iterator[None]:
 class Writer:
     """Writes the given columns of a table, the first of which is the encrypted one. ``keys`` select a row."""
 
-    def __init__(self, engine: Any, columns: Sequence[Any], keys: Sequence[Any]) -> None:
+    def __init__(self, engine: Any, columns: Sequence[Any], keys: Keys) -> None:
         self._engine, self._keys = engine, keys
         self._source, self._table = columns[0], columns[0].table
         self._columns = {column.name: column for column in columns}
 
         with engine.connect() as connection:
             self.widths = {column.name: column_catalog.width(connection, column) for column in columns}
+            self._referable = {column.name for column in columns if column_catalog.is_referable(connection, column)}
             self._rolls_back = column_catalog.rolls_back(connection, self._source)
             trigger = None if self._rolls_back else column_catalog.update_trigger(connection, self._source)
 
@@ -154,7 +129,7 @@ class Writer:
             return
 
         try:
-            with _transaction(self._engine) as connection:
+            with column_access.transaction(self._engine, write=True) as connection:
                 updated, locked = self._write_free_rows(connection, writes)
         except exc.IntegrityError:  # such as a duplicate in a unique index; find its row
             if len(writes) == 1:
@@ -171,7 +146,7 @@ class Writer:
             outcome.locked += locked
 
     def _write_free_rows(self, connection: Any, writes: List[Write]) -> Tuple[int, List[Write]]:
-        free = self._read(connection, writes, lock=True)
+        free = self._lock(connection, writes)
         ready = [write for write in writes if self._is_unchanged(write, free)]
         skipped = [write for write in writes if write.key not in free]
 
@@ -207,24 +182,33 @@ class Writer:
         name = self._source.name
         return write.key in rows and rows[write.key][name] == write.old[name]
 
-    def _read(self, connection: Any, writes: List[Write], lock: bool = False) -> Dict[Key, Values]:
-        composite = len(self._keys) > 1
-        key = sqlalchemy.tuple_(*self._keys) if composite else self._keys[0]
-        select = sqlalchemy.select(*self._columns.values(), *(column.label(None) for column in self._keys))
-        if lock:
-            select = select.with_for_update(skip_locked=self._rolls_back and _skips_locked(connection.dialect))
+    def _lock(self, connection: Any, writes: List[Write]) -> Dict[Key, Values]:
+        """Reads the rows that are free, with the lock that their update needs.
 
-        rows = {}
-        step = _KEY_PARAMETERS // len(self._keys)
-        for start in range(0, len(writes), step):
-            wanted = [write.key if composite else write.key[0] for write in writes[start : start + step]]
-            for row in connection.execute(select.where(key.in_(wanted))).all():
-                rows[row[len(self._columns) :]] = dict(zip(self._columns, row))
+        In PostgreSQL, that is FOR NO KEY UPDATE, which admits foreign key checks, unless a unique column changes.
+        """
+        skip = self._rolls_back and _skips_locked(connection.dialect)
+        weak = [write for write in writes if self._referable.isdisjoint(write.new)]
+        strong = [write for write in writes if not self._referable.isdisjoint(write.new)]
+
+        free = self._read(connection, weak, skip_locked=skip, key_share=True)
+        return free | self._read(connection, strong, skip_locked=skip)
+
+    def _read(self, connection: Any, writes: List[Write], **lock: bool) -> Dict[Key, Values]:
+        select = sqlalchemy.select(*self._columns.values(), *(column.label(None) for column in self._keys.columns))
+        if lock:
+            select = select.with_for_update(**lock)
+
+        found = self._keys.look_up(connection, select, [write.key for write in writes])
+        rows = {row[len(self._columns) :]: dict(zip(self._columns, row)) for row in found}
+        if len(rows) < len(found):  # a duplicate was inserted after the key was checked
+            raise self._keys.repeated()
         return rows
 
     def _update(self, connection: Any, writes: List[Write]) -> None:
-        names = [f"old_{n}_" for n in range(len(self._keys))]
-        update = self._table.update().where(*(key == sqlalchemy.bindparam(n) for key, n in zip(self._keys, names)))
+        keys = self._keys.columns
+        names = [f"old_{n}_" for n in range(len(keys))]
+        update = self._table.update().where(*(key == sqlalchemy.bindparam(n) for key, n in zip(keys, names)))
 
         groups: Dict[Tuple[Any, ...], List[Values]] = {}
         for write in writes:
