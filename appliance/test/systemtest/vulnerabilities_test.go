@@ -421,6 +421,7 @@ func (h *vulnerabilityFixture) selfService(t *testing.T) {
 	developer.requireProblem(http.StatusForbidden, "forbidden", http.MethodPut, applicationsPath+"/"+demo[i].ID,
 		wire.ChangeApplicationRequest{Grants: grantsFor("self-open")})
 
+	wider.Revision = requestOK[wire.Application](h.owner, http.MethodGet, own, nil).Revision
 	attempt{http.MethodPut, own, wider}.status(http.StatusOK, h.owner)
 	requestOK[wire.EncryptResponse](renewed(), http.MethodPost, encryptPath, closed)
 }
