@@ -208,9 +208,8 @@ def _pass_sealed_values(model: Any, names: Iterable[str]) -> bool:
 
     Returns whether a field has changed.
     """
-    from pydantic import WrapValidator  # type: ignore[attr-defined,unused-ignore]
-
-    keep, fields = WrapValidator(_keep_sealed), model.model_fields
+    keep = importlib.import_module("pydantic").WrapValidator(_keep_sealed)
+    fields = model.model_fields
     missing = [name for name in names if name in fields and keep not in fields[name].metadata]
     for name in missing:
         field = copy.copy(fields[name])  # a base class may share it
