@@ -13690,6 +13690,12 @@ components:
           type: integer
           minimum: 0
           description: The number of applications with a grant for the context. Not returned to applications.
+        message_keys_expire_in:
+          type: integer
+          minimum: 0
+          description: >-
+            The seconds until the last message key of any replaced version expires, or 0 if none is valid. Until then,
+            applications can write under such a version, so start a rewrap only afterward.
     ChangeContextRequest:
       type: object
       description: >-

@@ -184,6 +184,9 @@ func (x *exchange) respondContext(detail *contexts.ContextDetail, err error) err
 		Context: wireContext(detail.ContextInfo), Versions: make([]wire.ContextVersion, 0, len(detail.Versions)),
 	}
 	out.Warnings = detail.Warnings
+	seconds := int(math.Ceil(detail.ReplacedKeysLifetime.Seconds()))
+	out.MessageKeysExpireIn = &seconds
+
 	if detail.Derived != nil {
 		d := wireDerived(detail.Derived)
 		out.Derived = &d

@@ -184,7 +184,7 @@ fields:
   OpaqueToken: {ttl_seconds: name=TTLSeconds omitzero}
   BeginPasskeySignInRequest: {confirm: omitzero}
   Derived: {rotation_days: uint32}
-  ContextDetail: {grants: "*int omitzero"}
+  ContextDetail: {grants: "*int omitzero", message_keys_expire_in: "*int omitzero"}
   ContextVersion: {version: uint32}
   ChangeContextRequest: {
     revision: uint32, format: omitzero, rotation_days: "*int omitzero", rotate_after: uint32 omitzero,

@@ -3673,6 +3673,9 @@ type ContextDetail struct {
 	Versions []ContextVersion `json:"versions"`
 	// The number of applications with a grant for the context. Not returned to applications.
 	Grants *int `json:"grants,omitzero"`
+	// The seconds until the last message key of any replaced version expires, or 0 if none is valid. Until then,
+	// applications can write under such a version, so start a rewrap only afterward.
+	MessageKeysExpireIn *int `json:"message_keys_expire_in,omitzero"`
 }
 
 // ContextVersion is used in ContextDetail.Versions.

@@ -65,6 +65,23 @@ func MessageKeysValid(tenant ContextKeys, v *keys.Version, now time.Time) (until
 	return until, until.After(now)
 }
 
+// ReplacedKeysLifetime returns how long applications may still write under any of the given versions of a context that
+// has been replaced or deactivated.
+func ReplacedKeysLifetime(tenant ContextKeys, versions []*keys.Version, now time.Time) time.Duration {
+	var longest time.Duration
+	for _, v := range versions {
+		c := tenant.Context(v.Context)
+		if c == nil || v.ID == c.ActiveKey && v.DeactivatedAt == 0 {
+			continue
+		}
+
+		if until, valid := MessageKeysValid(tenant, v, now); valid {
+			longest = max(longest, until.Sub(now))
+		}
+	}
+	return longest
+}
+
 // MessageKeyWarning returns a warning if applications may still write under a version, and otherwise "". It is for the
 // steps that message keys never delay: a rotation, a suspension and a compromise.
 func MessageKeyWarning(tenant ContextKeys, v *keys.Version, now time.Time) string {

@@ -2,6 +2,7 @@ package contexts
 
 import (
 	"context"
+	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
@@ -28,6 +29,8 @@ type ContextDetail struct {
 	// rather than a user.
 	Grants   int
 	Warnings []string
+	// ReplacedKeysLifetime is how long applications may still hold message keys of a replaced version.
+	ReplacedKeysLifetime time.Duration
 }
 
 // ErrNoContext is the error for a context that does not exist.
@@ -65,6 +68,7 @@ func (s *Service) contextDetail(subject *rbac.Subject, info ContextInfo) Context
 		ContextInfo: info, Derived: resolveLayers(info.Record), Versions: tenant.ContextVersions(info.Record.Name),
 		Grants: -1,
 	}
+	out.ReplacedKeysLifetime = entity.ReplacedKeysLifetime(tenant, out.Versions, s.base.Clock().Earliest())
 	out.Warnings = append(ContextAdvice(info.Record), s.unreadableWarnings(info.Record, out.Versions)...)
 	if out.Derived != nil {
 		out.Recommended = s.recommended(info.Record, out.Derived.Algorithm)

@@ -2303,6 +2303,7 @@ class ContextDetail(TypedDict):
     recommended_algorithm: NotRequired[str]
     versions: list[ContextDetailVersions]
     grants: NotRequired[int]
+    message_keys_expire_in: NotRequired[int]
 
 
 class ChangeContextRequest(TypedDict):
