@@ -175,7 +175,7 @@ func TestColumnRewrapDetectsBadPaging(t *testing.T) {
 	f := newFixture(t)
 	column := f.column(f.openSDK(), sqlcolumn.Config{})
 	old := f.rowValue(column, "a")
-	f.mustRun(rotatePII)
+	f.rotateAndSettle()
 
 	for _, c := range []struct {
 		table memoryTable
@@ -211,10 +211,10 @@ func TestColumnRewrapChecksTheCredential(t *testing.T) {
 	t.Parallel()
 	f, other := newFixture(t), newFixture(t)
 	column := f.column(f.openSDK(), sqlcolumn.Config{Bind: true})
-	f.mustRun(rotatePII) // the fixtures share only their first key version
+	f.rotateAndSettle() // the fixtures share only their first key version
 	good := f.rowValue(column, "a")
 	damaged := f.rowValue(f.column(f.openSDK(), sqlcolumn.Config{}), "a")
-	f.mustRun(rotatePII)
+	f.rotateAndSettle()
 	opts := sqlcolumn.RewrapOptions{PageRows: 2}
 
 	table := &memoryTable{values: append([]driver.Value{"plain", "plain"}, slices.Repeat([]driver.Value{good}, 300)...)}
@@ -263,7 +263,7 @@ func TestColumnRewrap(t *testing.T) {
 	}}
 	db := sql.OpenDB(table)
 	defer func() { f.Check(db.Close()) }()
-	f.mustRun(rotatePII)
+	f.rotateAndSettle()
 
 	// The application updates row 2 after Rewrap has read it, and the database fails at row 4.
 	updated, errDown := encrypt(2, "updated"), errors.New("the database is down")

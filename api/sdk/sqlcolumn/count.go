@@ -14,12 +14,21 @@ import (
 // It streams the whole table in one statement, so it needs no row key, and uses only opts.Dialect and opts.Schema. It
 // fails if the database can hide rows, as a view or row-level security does, or keeps old values in the history of a
 // system-versioned table.
+//
+// Like Rewrap, it first waits for message keys. It returns ErrRotated if the context's key is rotated while it reads.
 func (c *Column) CountVersions(ctx context.Context, db DB, opts RewrapOptions) (map[string]int, error) {
+	counts, err := countSettled(ctx, c.app.Client(), c.cfg.Context, func() (map[string]int, error) {
+		return c.countTable(ctx, db, opts)
+	})
+	return counts, c.wrap(err)
+}
+
+func (c *Column) countTable(ctx context.Context, db DB, opts RewrapOptions) (map[string]int, error) {
 	// The checks apply to one session's role and search path.
 	if pool, ok := db.(*sql.DB); ok {
 		conn, err := pool.Conn(ctx)
 		if err != nil {
-			return nil, c.wrap(err)
+			return nil, err
 		}
 		defer func() { _ = conn.Close() }() // returns it to the pool
 		db = conn
@@ -27,11 +36,9 @@ func (c *Column) CountVersions(ctx context.Context, db DB, opts RewrapOptions) (
 
 	t, err := c.openTable(ctx, db, opts)
 	if err != nil {
-		return nil, c.wrap(err)
+		return nil, err
 	}
-
-	counts, err := t.countVersions(ctx, "")
-	return counts, c.wrap(err)
+	return t.countVersions(ctx, "")
 }
 
 // countVersions counts the values in one statement. The further condition may be empty.

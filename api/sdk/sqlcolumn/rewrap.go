@@ -69,6 +69,9 @@ type storedRow struct {
 // overwrite a concurrent update, and it can be interrupted at any time. To resume, set RewrapOptions.After, or run it
 // again from the start. Before destroying the old key version, check the result with CountVersions.
 //
+// Rewrap starts once the message keys of all replaced versions have expired. It waits up to 80 seconds for that, and
+// otherwise returns ErrMessageKeysValid.
+//
 // Before it writes, Rewrap rejects a table that can hide rows, a key that it cannot page by, and a credential that
 // decrypts none of a sample of the ciphertexts. Afterward it scans the rows again, and fails if it has missed one.
 //
@@ -77,6 +80,10 @@ type storedRow struct {
 // as it was written; that write is undone.
 func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progress, error) {
 	progress := Progress{Last: opts.After}
+	if _, err := awaitMessageKeys(ctx, c.app.Client(), c.cfg.Context); err != nil {
+		return progress, c.wrap(err)
+	}
+
 	t, err := c.openTable(ctx, db, opts)
 	if err != nil {
 		return progress, c.wrap(err)
