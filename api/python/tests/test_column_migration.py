@@ -126,7 +126,11 @@ def test_rewrap_spares_bad_and_changed_rows(engine: Any, node: Node, monkeypatch
             connection.execute(users.update().where(users.c.id == 4).values(mail="changed"))
         return original(*arguments)
 
-    monkeypatch.setattr(fields, "rewrap_all", with_concurrent_update)
+    def sample(*arguments: Any) -> Any:
+        monkeypatch.setattr(fields, "rewrap_all", with_concurrent_update)
+        return original(*arguments)
+
+    monkeypatch.setattr(fields, "rewrap_all", sample)
     rotate(node)
     with pytest.raises(RewrapError) as raised:
         rewrap(engine, User.email)

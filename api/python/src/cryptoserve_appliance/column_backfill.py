@@ -6,6 +6,7 @@ from typing import Any, List, Optional, Sequence, Set
 
 from . import fields
 from .column_batches import Job
+from .column_credential import require_keys
 from .column_walk import Change, Rows
 from .columns import SEARCH_PLAINTEXT, EncryptedString
 from .sql_guard import EncryptedColumnError
@@ -20,6 +21,10 @@ class Backfill:
         self._rows, self._kind, self._decrypt = rows, kind, decrypt
         self._exact: Set[str] = set()  # the differences that the database is known not to ignore
         self._has_upper = self._has_lower = False  # in any row so far
+
+    def precheck(self) -> None:
+        """Raises if the table shows that the configured credential lacks the application's keys."""
+        require_keys(self._rows, lambda sample: self._kind.read([row[_VALUE] for row in sample]), self._kind.digest)
 
     def widest(self, chunk: Sequence[Any]) -> List[Change]:
         """Like convert, but looks ahead to the encryption of a converting column, which needs the most room."""

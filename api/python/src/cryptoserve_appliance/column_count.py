@@ -11,14 +11,16 @@ from typing import Any, Counter, Dict, Iterator, Sequence
 
 import sqlalchemy
 
-from . import column_access, column_catalog, fields
+from . import column_access, column_catalog, column_expiry, fields
 
 _FETCH_SIZE = 1000  # rows in memory
 _MYSQL_NO_LIMIT = "LIMIT 18446744073709551615"  # overrides sql_select_limit
 
 
 def count_versions(engine: Any, column: Any) -> Dict[str, int]:
-    """Counts a column's rows by the ID of their key version. It writes nothing, and does not call the node.
+    """Counts a column's rows by the ID of their key version. It writes nothing.
+
+    Like ``rewrap``, it first waits for message keys. It raises EncryptedColumnError if the key is rotated meanwhile.
 
     Unencrypted values count as "plaintext", and ciphertexts that name no version as "unknown". NULL is not counted.
     It raises EncryptedColumnError if the database may hide rows, as with a view or row-level security.
@@ -28,7 +30,7 @@ def count_versions(engine: Any, column: Any) -> Dict[str, int]:
     column_access.require_supported(engine)
 
     counts: Counter[str] = collections.Counter()
-    with column_access.transaction(engine) as connection:
+    with column_expiry.settled(binding, source), column_access.transaction(engine) as connection:
         column_access.require_all_rows(connection, source)
         for rows in _scan(connection, source):
             counts.update(_version(value) for value, in rows if value is not None)

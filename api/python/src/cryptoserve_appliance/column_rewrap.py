@@ -9,6 +9,8 @@ import sqlalchemy
 from . import blind_index, fields, row_models
 from .column_backfill import Backfill
 from .column_catalog import table_column
+from .column_credential import require_keys
+from .column_expiry import await_message_keys
 from .column_keys import Key
 from .column_walk import CURRENT, Change, Rows, Walk
 from .column_walk import Progress as Progress
@@ -53,7 +55,11 @@ def _rebinding(engine: Any, attribute: Any) -> Walk:
         except (DecryptionError, KeyStateError, EncryptedColumnError) as error:
             return error
 
-    return Walk(Rows(engine, source, extra), lambda rows: [convert(row) for row in rows])
+    def convert_all(chunk: Sequence[Any]) -> List[Change]:
+        return [convert(row) for row in chunk]
+
+    rows = Rows(engine, source, extra)
+    return Walk(rows, lambda: require_keys(rows, convert_all), convert_all)
 
 
 def rewrap(
@@ -69,6 +75,9 @@ def rewrap(
     The node returns no plaintext. ``progress`` is called after each committed chunk, and ``after`` resumes from its
     ``last_key``. Rows that cannot be rewrapped are left unchanged, and raise RewrapError after all others are done.
     So do rows that stay locked. Rows that already use the active version are not written.
+
+    It starts once the message keys of all replaced versions have expired, and waits up to 80 seconds for that. It raises
+    RewrapError without writing if they last longer, or if no ciphertext in a sample of the table can be rewrapped.
     """
     binding = getattr(column, "row_binding", None)
     if binding:  # an encrypted_attribute
@@ -96,7 +105,12 @@ def rewrap(
             return result
         return CURRENT if fields.protection(stored) == fields.protection(result) else {source.name: result}
 
-    return Walk(Rows(engine, source, extra), convert).run(after, chunk_size, progress)
+    def precheck() -> None:
+        await_message_keys(context)
+        require_keys(table, convert)
+
+    table = Rows(engine, source, extra)
+    return Walk(table, precheck, convert).run(after, chunk_size, progress)
 
 
 def backfill(
@@ -114,6 +128,9 @@ def backfill(
     the binding if the column is migrating. For an encrypted_attribute, it binds the values that match a former key or
     spelling to their row's key. Rows that need none of these are not written.
 
+    It writes nothing unless a ciphertext in a sample of the table decrypts or, if there are none, an existing index
+    matches. A table with neither proceeds. It does not wait for message keys.
+
     ``decrypt`` reverses a conversion: it stores the values of a converting column as plaintext.
     """
     row_bound = getattr(column, "row_binding", None)
@@ -127,4 +144,4 @@ def backfill(
     indexes = [index for indexed, index in blind_index.pairs_of(source.table) if indexed.key == source.key]
     rows = Rows(engine, source, indexes)
     conversion = Backfill(rows, kind, decrypt)
-    return Walk(rows, conversion.convert, conversion.widest).run(after, chunk_size, progress)
+    return Walk(rows, conversion.precheck, conversion.convert, conversion.widest).run(after, chunk_size, progress)

@@ -6,13 +6,13 @@ Rows are read in primary key order, and each chunk is committed separately. No l
 from __future__ import annotations
 
 import itertools
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Set, Tuple, Union
 
 import sqlalchemy
 from sqlalchemy import exc
 
-from . import blind_index, column_access, fields
+from . import blind_index, calls, column_access, fields
 from .column_keys import Key, Keys, Stored
 from .column_writer import Write, Writer
 from .errors import CryptoServeError
@@ -37,6 +37,8 @@ class Progress:
     last_key: Optional[Key] = None  # pass it as ``after`` to resume; it never passes a locked row
     current: int = 0  # rows that a rewrap did not write, because they already use the active key version
     locked: Tuple[Key, ...] = ()  # primary keys of the rows that the application kept locked
+    cluster: str = field(default="", compare=False)  # the ID of the cluster whose keys were used
+    tenant: str = field(default="", compare=False)  # the name of the tenant in it
 
 
 class RewrapError(EncryptedColumnError):
@@ -48,6 +50,7 @@ class RewrapError(EncryptedColumnError):
 def _error(message: str, hint: str, progress: Progress, cause: Optional[Exception]) -> RewrapError:
     error = RewrapError(message, hint=hint)
     error.progress, error.orig, error.retryable = progress, cause, getattr(cause, "retryable", False)
+    error.retry_after = getattr(cause, "retry_after", None)
     return error
 
 
@@ -138,6 +141,10 @@ class Rows:
         encrypted = self.source.startswith(fields.MARK)
         return [*self._fetch(select.where(encrypted)), *self._fetch(select.where(~encrypted))]
 
+    def some(self, condition: Any, limit: int) -> List[Any]:
+        """Returns any rows that meet a condition."""
+        return list(self._fetch(self._select.where(condition).limit(limit)))
+
     def matches(self, row: Any, text: str) -> bool:
         """Whether the database regards a row's value as equal to a text."""
         same_row = self.stored_keys.equal(self.stored_key(row))
@@ -155,10 +162,16 @@ class Rows:
 
 
 class Walk:
-    """Applies a conversion to rows. ``widest`` takes its place in the first check of the column's width."""
+    """Applies a conversion to rows. ``widest`` takes its place in the first check of the column's width.
 
-    def __init__(self, rows: Rows, convert: Convert, widest: Optional[Convert] = None) -> None:
+    ``precheck`` runs before the first row is converted, and raises if the rewrite must not start.
+    """
+
+    def __init__(
+        self, rows: Rows, precheck: Callable[[], None], convert: Convert, widest: Optional[Convert] = None
+    ) -> None:
         self._rows, self._convert, self._widest = rows, convert, widest or convert
+        self._precheck = precheck
         self._name = f"{rows.source.table.name}.{rows.source.name}"
         self._done = Progress()
         self._first_error: Optional[Exception] = None
@@ -181,6 +194,7 @@ class Walk:
         """Checks the column, and then yields after each chunk."""
         rows = self._rows
         rows.check()
+        self._start()
         self._done = replace(self._done, total=rows.count(after))
         writer = Writer(rows.engine, rows.written, rows.stored_keys)
 
@@ -191,11 +205,25 @@ class Walk:
             self._rewrite(writer, chunk)
             yield True
 
+    def _start(self) -> None:
+        """Records whose credential is configured, and runs the precheck."""
+        tenant = fields.call(calls.read_current_application())["tenant"]
+        cluster = fields.call(calls.state())["cluster"]
+        self._done = replace(self._done, cluster=cluster, tenant=tenant)
+
+        try:
+            self._precheck()
+        except CryptoServeError as cause:
+            message = f"rewriting {self._name} did not start in cluster {cluster}, tenant {tenant}: {cause}"
+            raise _error(message, "", self._done, cause) from cause
+
     def _advance(self, steps: Iterator[bool]) -> bool:
         """Takes the next step, if there is one. A failure becomes a RewrapError."""
         cause: Exception
         try:
             return next(steps, False)
+        except RewrapError:
+            raise
         except CryptoServeError as failure:
             cause = failure
         except exc.SQLAlchemyError as failure:

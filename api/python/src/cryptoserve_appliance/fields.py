@@ -14,12 +14,13 @@ import re
 import sys
 from binascii import a2b_base64, b2a_base64
 from concurrent.futures import Future
-from typing import Any, Callable, Dict, List, NamedTuple, Optional, Sequence, Tuple, Union
+from typing import Any, Callable, Dict, List, NamedTuple, Optional, Sequence, Tuple, Union, cast
 
 from . import batches, calls, forms, nodes
 from .errors import CryptoServeError, DecryptionError, KeyStateError, MalformedRequestError
 from .operations import Operations
-from .protocol import Steps
+from .protocol import A, Steps
+from .request import Request
 from .service import AsyncCryptoServe, CryptoServe
 
 Result = Union[str, CryptoServeError]
@@ -111,6 +112,15 @@ async def _run_async(client: AsyncCryptoServe, work: Work, parts: Sequence[Seque
     finally:
         for task in tasks:
             task.cancel()
+
+
+def call(request: Request[A]) -> A:
+    """Sends one request with the configured client."""
+
+    def work(operations: Operations, _part: Sequence[Any]) -> Steps[List[Any]]:
+        return [(yield from operations.protocol.call(request))]
+
+    return cast(A, _run(work, [()])[0][0])
 
 
 def _each(work: Work, values: Sequence[Any]) -> List[Result]:

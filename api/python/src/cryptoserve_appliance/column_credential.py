@@ -1,0 +1,153 @@
+"""Checks on a sample of a table that a rewrite has the keys of the application that wrote the table.
+
+With another cluster's or tenant's credential, a backfill would make every row unreadable to that application.
+"""
+
+from __future__ import annotations
+
+import random
+import re
+from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Tuple
+
+from . import calls, fields
+from .blind_index import Digest
+from .column_walk import Convert, Rows
+from .errors import CryptoServeError
+from .sql_guard import EncryptedColumnError
+
+_FIRST_ROWS = 10  # tried first, which usually suffices
+_GROUP_ROWS = 128  # sampled from the whole table for each key version
+_GROUPS = 8  # key versions with a sample of their own; any others share one
+_SCAN_ROWS = 1000
+_FORMER_INDEX_KEYS = 32  # key versions that are tried if no index matches the declared one
+_NAMED_ROWS = 3  # in an error
+
+_VALUE, _INDEX = 0, 1  # positions in a row
+_MAC = re.compile(r"[0-9a-f]{32,} *")  # a CHAR column adds spaces
+
+
+def require_keys(rows: Rows, read: Convert, digest: Optional[Digest] = None) -> None:
+    """Raises unless a ciphertext is readable or, if there are none, an index matches. A table with neither passes.
+
+    ``read`` returns an error for each unreadable row. ``digest`` computes the index that the rewrite writes, if any.
+    """
+    tried: List[Any] = []
+    results: List[Any] = []
+    candidates = rows.source.startswith(fields.MARK) | rows.source.startswith("vault:v")
+    for sample in _samples(rows, candidates, _key_version):
+        tried = sample
+        results = read(sample)
+        if not all(isinstance(result, CryptoServeError) for result in results):
+            return
+
+    if tried:
+        keys = ", ".join(repr(rows.key(row)) for row in tried[:_NAMED_ROWS])
+        raise EncryptedColumnError(
+            f"none of {len(tried)} sampled ciphertexts can be decrypted ({results[0]})",
+            hint=f"use the application's credential and column definition, or repair rows such as {keys}",
+        )
+    if digest is not None:
+        _require_index(rows, digest)
+
+
+def _require_index(rows: Rows, digest: Digest) -> None:
+    def matches(sample: Sequence[Any], key: str, version: int) -> bool:
+        computed = fields.index_all(key, version, digest.column_name, [row[_VALUE] for row in sample])
+        return any(index == row[_INDEX].rstrip() for index, row in zip(computed, sample))
+
+    tried: List[Any] = []
+    candidates = rows.source.isnot(None) & rows.written[_INDEX].isnot(None)
+    for tried in _samples(rows, candidates, _indexed_plaintext):
+        if matches(tried, digest.key, digest.version):
+            return
+    if not tried:
+        return
+
+    # The index's key or version may have been changed. A match under the former one identifies the tenant as well.
+    for key, version in _other_index_keys(digest):
+        try:
+            if matches(tried[:: len(tried) // _FIRST_ROWS + 1], key, version):
+                return
+        except CryptoServeError as error:  # the application need not be able to use every key
+            if error.retryable:
+                raise
+
+    raise EncryptedColumnError(
+        f"none of {len(tried)} sampled blind indexes matches its value",
+        hint="use the application's credential and column definition, or set the indexes to NULL if all are stale",
+    )
+
+
+def _other_index_keys(digest: Digest) -> List[Tuple[str, int]]:
+    """Returns the names and versions of the application's other usable HMAC keys, the likeliest first."""
+    page = fields.call(calls.list_keys())
+    keys = page["keys"]
+    while page.get("next"):
+        page = fields.call(calls.list_keys(after=page["next"]))
+        keys += page["keys"]
+
+    others = [
+        (key["name"], version["version"])
+        for key in keys
+        if key["algorithm"].startswith("HMAC") and key["status"] == "active"
+        for version in key["versions"]
+        if version["state"] in ("active", "deactivated")
+        if (key["name"], version["version"]) != (digest.key, digest.version)
+    ]
+    others.sort(key=lambda other: (other[0] != digest.key, other[1]))
+    return others[:_FORMER_INDEX_KEYS]
+
+
+def _key_version(row: Any) -> Optional[str]:
+    """Returns the key ID of a row's ciphertext. A value without a readable header is no evidence of any key."""
+    value = row[_VALUE]
+    if not isinstance(value, str) or not fields.is_sealed(value):
+        return None
+    return fields.protection(value).key_id or None
+
+
+def _indexed_plaintext(row: Any) -> Optional[str]:
+    """Returns the one group of the rows that have plaintext and a well-formed index, or None for any other row."""
+    value, index = row[_VALUE], row[_INDEX]
+    is_plaintext = isinstance(value, str) and not fields.looks_encrypted(value)
+    has_index = isinstance(index, str) and _MAC.fullmatch(index)
+    return "indexed" if is_plaintext and has_index else None
+
+
+def _samples(rows: Rows, candidates: Any, group_of: Callable[[Any], Optional[str]]) -> Iterator[List[Any]]:
+    """Yields the first few candidates, and then a sample of the whole table. It omits the rows without a group."""
+    first = rows.some(candidates, _FIRST_ROWS)
+    if sample := [row for row in first if group_of(row)]:
+        yield sample
+    if len(first) < _FIRST_ROWS:
+        return
+
+    groups: Dict[str, _Reservoir] = {}
+    for chunk in rows.chunks(None, _SCAN_ROWS):
+        for row in filter(group_of, chunk):
+            name = group_of(row) or ""
+            if name not in groups and len(groups) >= _GROUPS:
+                name = ""
+            if name not in groups:
+                groups[name] = _Reservoir()
+            groups[name].add(row)
+
+    if groups:
+        yield [row for group in groups.values() for row in group.rows]
+
+
+class _Reservoir:
+    """A uniform sample of a sequence whose length is unknown. The same sequence always yields the same sample."""
+
+    def __init__(self) -> None:
+        self.rows: List[Any] = []
+        self._seen = 0
+        self._random = random.Random(0)
+
+    def add(self, row: Any) -> None:
+        """Offers the next row."""
+        self._seen += 1
+        if len(self.rows) < _GROUP_ROWS:
+            self.rows.append(row)
+        elif (slot := self._random.randrange(self._seen)) < _GROUP_ROWS:
+            self.rows[slot] = row
