@@ -61,7 +61,7 @@ def test_rewrites(engine: Any, node: Node, request: pytest.FixtureRequest) -> No
 @on(KINDS)
 def test_scaling(db: Any, node: Node, request: pytest.FixtureRequest) -> None:
     """Ten times the rows take at most 12 times the reads with a composite key, and no more memory to count."""
-    rows = request.config.getoption("--rows")
+    rows = max(request.config.getoption("--rows"), 50_000)  # both sizes must span several pages
     reads, memory = [], []
     for size in rows // 10, rows:
         fill_pairs(db, size)
