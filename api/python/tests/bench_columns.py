@@ -20,19 +20,19 @@ MAX_REQUESTS_PER_ROW = 250 / 100_000
 Base: Any = orm.declarative_base()
 
 
-class Plain(Base):  # type: ignore[misc]
+class Plain(Base):
     __tablename__ = "plain"
     id = sa.Column(sa.Integer, primary_key=True)
     email = sa.Column(sa.Text)
 
 
-class Encrypted(Base):  # type: ignore[misc]
+class Encrypted(Base):
     __tablename__ = "encrypted"
     id = sa.Column(sa.Integer, primary_key=True)
     email = sa.Column(EncryptedString("user-pii", bound=True))
 
 
-class Indexed(Base):  # type: ignore[misc]
+class Indexed(Base):
     __tablename__ = "indexed"
     id = sa.Column(sa.Integer, primary_key=True)
     email = sa.Column(EncryptedString("user-pii", bound=True))

@@ -14,7 +14,7 @@ from cryptoserve_appliance.fastapi import EncryptedString
 ROWS = 14
 
 
-class Lowered(sa.TypeDecorator):  # type: ignore[misc]
+class Lowered(sa.TypeDecorator):
     """A model type that does not restore what is stored."""
 
     impl, cache_ok = sa.String, True

@@ -143,7 +143,7 @@ def test_rewrap_spares_bad_and_changed_rows(engine: Any, node: Node, monkeypatch
 def test_rewrap_of_row_bound_values(engine: Any, node: Node) -> None:
     base: Any = orm.declarative_base()
 
-    class Account(base):  # type: ignore[misc]
+    class Account(base):
         __tablename__ = "accounts"
         bank = sa.Column(sa.String, primary_key=True)
         id = sa.Column(sa.Integer, primary_key=True)

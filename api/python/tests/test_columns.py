@@ -31,7 +31,7 @@ Cases = Dict[str, Callable[[Any], Any]]
 A, B, NEW = "a@example.com", "b@example.com", "new@example.com"
 
 
-class User(Base):  # type: ignore[misc]
+class User(Base):
     __tablename__ = "users"
     id = sa.Column(sa.Integer, primary_key=True)
     name = sa.Column(sa.String)
@@ -45,7 +45,7 @@ class Admin(User):
     id = sa.Column(sa.ForeignKey("users.id"), primary_key=True)
 
 
-class Decorated(sa.TypeDecorator):  # type: ignore[misc]
+class Decorated(sa.TypeDecorator):
     impl = EncryptedString
     cache_ok = True
 
@@ -294,7 +294,7 @@ def test_joined_inheritance(engine: Any) -> None:
     """A bulk write of a subclass maintains the indexes in all of its tables."""
     base: Any = orm.declarative_base()
 
-    class Person(base):  # type: ignore[misc]
+    class Person(base):
         __table__ = indexed_table("people").to_metadata(base.metadata)
 
     class Customer(Person):

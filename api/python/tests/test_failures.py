@@ -191,9 +191,9 @@ def test_refusals(crypto: CryptoServe, node: Node, monkeypatch: pytest.MonkeyPat
 def test_text_where_bytes_belong(crypto: CryptoServe) -> None:
     """Confusing str and bytes raises an error that names the right method."""
     with pytest.raises(TypeError, match="encrypt_string"):
-        crypto.encrypt("hello", "user-pii")  # type: ignore[arg-type]
+        crypto.encrypt("hello", "user-pii")
     with pytest.raises(TypeError, match="use encrypt for bytes"):
-        crypto.encrypt_string(b"hello", "user-pii")  # type: ignore[arg-type]
+        crypto.encrypt_string(b"hello", "user-pii")
     with pytest.raises(CryptoServeError, match="not base64"):
         crypto.decrypt_string("hello!", "user-pii")
     with pytest.raises(ValueError, match="Usage"):

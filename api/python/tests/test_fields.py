@@ -31,7 +31,7 @@ def test_column() -> None:
     """The database stores ciphertext while the application sees plaintext."""
     base: Any = declarative_base()
 
-    class User(base):  # type: ignore[misc]
+    class User(base):
         """A table with encrypted columns."""
 
         __tablename__ = "users"
@@ -59,8 +59,8 @@ def test_model() -> None:
         """A model with encrypted fields."""
 
         name: str
-        email: EncryptedStr["user-pii"]  # type: ignore[valid-type,type-arg]  # noqa: F821
-        phone: Optional[encrypted_field("user-pii")] = None  # type: ignore[valid-type]  # noqa: F821
+        email: EncryptedStr["user-pii"]  # noqa: F821
+        phone: Optional[encrypted_field("user-pii")] = None  # noqa: F821
 
     user = User(name="Alice", email="ENC:alice@example.com", phone="1")
     assert user.email.startswith("ENC:A") and unseal(user.email, "user-pii") == "ENC:alice@example.com"

@@ -91,7 +91,7 @@ def test_other_types_are_encrypted_or_rejected(make: Make, value: Any, validate:
     payment = kind()
     for fill in (lambda: kind(card=value), lambda: assigned(payment, value)):
         try:
-            filled = fill()  # type: ignore[no-untyped-call]
+            filled = fill()
         except (TypeError, ValueError):
             assert payment.card is None
         else:

@@ -18,7 +18,7 @@ from .test_row_keys import KEYS, A, Guid, alias, ciphertext, ibans, model
 pytestmark = pytest.mark.filterwarnings("error:review the SQL script", "ignore:.*support Decimal objects natively")
 
 
-class Lower(sa.TypeDecorator):  # type: ignore[misc]
+class Lower(sa.TypeDecorator):
     impl, cache_ok = sa.Text, True
 
     def process_bind_param(self, value: Any, dialect: Any) -> Any:
@@ -163,7 +163,7 @@ def test_cascade(database: Any) -> None:
     base: Any = orm.declarative_base()
     owners = sa.Table("owners", base.metadata, sa.Column("id", sa.Integer, primary_key=True))
 
-    class Account(base):  # type: ignore[misc]
+    class Account(base):
         __tablename__ = "accounts"
         id = sa.Column(sa.ForeignKey(owners.c.id, onupdate="CASCADE"), primary_key=True)
         stored = sa.Column(Ciphertext())

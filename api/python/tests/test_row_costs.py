@@ -75,7 +75,7 @@ def test_bulk_writes(database: Any, kind: Any, spell: Any, inserting: int, updat
 def test_composite_key_and_version(database: Any) -> None:
     base: Any = orm.declarative_base()
 
-    class Account(base):  # type: ignore[misc]
+    class Account(base):
         __tablename__ = "accounts"
         id = sa.Column(sa.Integer, primary_key=True)
         bank = sa.Column(sa.Text, primary_key=True)
@@ -139,7 +139,7 @@ def test_key_that_changed_after_loading_is_read_back(row_key: str) -> None:
     engine.dispose()
 
 
-class Next(sa.TypeDecorator):  # type: ignore[misc]
+class Next(sa.TypeDecorator):
     impl, cache_ok = sa.Integer, True
 
     def process_bind_param(self, value: Any, dialect: Any) -> Any:

@@ -29,7 +29,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:.*support Decimal objects native
 A, B = uuid.UUID(int=0xA1 << 120), uuid.UUID(int=0xB2 << 120)
 
 
-class Guid(sa.TypeDecorator):  # type: ignore[misc]
+class Guid(sa.TypeDecorator):
     impl, cache_ok = sa.CHAR(32), True
 
     def process_bind_param(self, value: Any, dialect: Any) -> Any:
@@ -63,7 +63,7 @@ KEYS: Dict[str, Tuple[Any, Any, List[Any]]] = {
 def model(engine: Any, kind: Any, row_key: str = "id", **options: Any) -> Any:
     base: Any = orm.declarative_base()
 
-    class Account(base):  # type: ignore[misc]
+    class Account(base):
         __tablename__ = "accounts"
         id = sa.Column(kind, primary_key=True, autoincrement=False)
         bank = sa.Column(sa.CHAR(3), unique=True)
@@ -349,13 +349,13 @@ def test_writer_needs_no_decryption(database: Any, requests: List[str]) -> None:
 def test_inherited_and_cascading_keys(engine: Any) -> None:
     account = model(engine, Guid())
 
-    class Savings(account):  # type: ignore[misc, valid-type]
+    class Savings(account):
         __tablename__ = "savings"
         id = sa.Column(sa.ForeignKey("accounts.id", onupdate="CASCADE"), primary_key=True)
         hidden = sa.Column(Ciphertext())
         pin = encrypted_attribute("hidden", "user-pii", associated_data=b"pin", row_key="bank")
 
-    class Card(account.__base__):  # type: ignore[misc, name-defined]
+    class Card(account.__base__):
         __tablename__ = "cards"
         id = sa.Column(sa.ForeignKey("accounts.id", onupdate="CASCADE"), primary_key=True)
         stored = sa.Column(Ciphertext())

@@ -1,7 +1,5 @@
 """With default options, columns and fields accept no forged value and store no plaintext."""
 
-# mypy: ignore-errors
-
 import asyncio
 import copy
 import json

@@ -22,7 +22,7 @@ Base: Any = orm.declarative_base()
 Cases = Dict[str, Callable[[Any], Any]]
 
 
-class User(Base):  # type: ignore[misc]
+class User(Base):
     __tablename__ = "users"
     id = sa.Column(sa.Integer, primary_key=True)
     name = sa.Column(sa.String)
@@ -37,7 +37,7 @@ class User(Base):  # type: ignore[misc]
     sorted_notes = orm.relationship("Note", order_by="Note.text", viewonly=True)
 
 
-class Note(Base):  # type: ignore[misc]
+class Note(Base):
     __tablename__ = "notes"
     id = sa.Column(sa.Integer, primary_key=True)
     user_id = sa.Column(sa.ForeignKey("users.id"))

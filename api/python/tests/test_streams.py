@@ -56,7 +56,7 @@ def test_sources(crypto: CryptoServe) -> None:
     with pytest.raises(ValueError, match="of known length"):
         next(crypto.decrypt_stream(iter([sealed]), "user-pii", first=1))
     with pytest.raises(TypeError, match="mode 'rb'"):
-        next(crypto.encrypt_stream(io.StringIO("text"), "user-pii"))  # type: ignore[arg-type]
+        next(crypto.encrypt_stream(io.StringIO("text"), "user-pii"))
 
 
 def test_refused(crypto: CryptoServe) -> None:
