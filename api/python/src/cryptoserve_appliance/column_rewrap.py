@@ -76,8 +76,8 @@ def rewrap(
     ``last_key``. Rows that cannot be rewrapped are left unchanged, and raise RewrapError after all others are done.
     So do rows that stay locked. Rows that already use the active version are not written.
 
-    It starts once the message keys of all replaced versions have expired, and waits up to 80 seconds for that. It raises
-    RewrapError without writing if they last longer, or if no ciphertext in a sample of the table can be rewrapped.
+    It starts once the message keys of all replaced versions have expired, and waits up to 80 seconds for that. It
+    raises RewrapError without writing if they last longer, or if it can rewrap no ciphertext of a sample.
     """
     binding = getattr(column, "row_binding", None)
     if binding:  # an encrypted_attribute
