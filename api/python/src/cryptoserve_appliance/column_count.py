@@ -29,8 +29,12 @@ def count_versions(engine: Any, column: Any) -> Dict[str, int]:
     source = column_catalog.table_column(getattr(column.class_, binding.column) if binding else column)
     column_access.require_supported(engine)
 
+    return column_expiry.count_settled(binding, source, lambda: _count(engine, source))
+
+
+def _count(engine: Any, source: Any) -> Dict[str, int]:
     counts: Counter[str] = collections.Counter()
-    with column_expiry.settled(binding, source), column_access.transaction(engine) as connection:
+    with column_access.transaction(engine) as connection:
         column_access.require_all_rows(connection, source)
         for rows in _scan(connection, source):
             counts.update(_version(value) for value, in rows if value is not None)

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import math
 import sys
 import time
 from datetime import datetime, timezone
-from typing import Any, Iterator, Optional
+from typing import Any, Callable, Dict, Optional
 
 from sqlalchemy import exc, util
 
@@ -41,18 +40,14 @@ def await_message_keys(context: str) -> str:
         _sleep(remaining)
 
 
-@contextlib.contextmanager
-def settled(binding: Optional[RowBinding], source: Any) -> Iterator[None]:
-    """Surrounds a count, which is valid only if applications could write under just one key version throughout."""
+def count_settled(binding: Optional[RowBinding], source: Any, count: Callable[[], Dict[str, int]]) -> Dict[str, int]:
+    """Runs a count while applications can write only under the active key version of the column's context."""
     context = binding.context if binding else getattr(encrypted_type(source), "context", None)
     if context is None:
-        raise EncryptedColumnError(
-            f"the column {source.name} names no context",
-            hint="pass an EncryptedString column or an encrypted_attribute",
-        )
+        return _require_no_versions(source, count())
 
     active = await_message_keys(context)
-    yield
+    counts = count()
 
     if fields.call(calls.read_context(context))["key_id"] != active:
         error = EncryptedColumnError(
@@ -60,6 +55,17 @@ def settled(binding: Optional[RowBinding], source: Any) -> Iterator[None]:
         )
         error.retryable = True
         raise error
+    return counts
+
+
+def _require_no_versions(source: Any, counts: Dict[str, int]) -> Dict[str, int]:
+    """Rejects a count of key versions in a column without a context, whose message keys cannot be looked up."""
+    if counts.keys() - {"plaintext", "unknown"}:
+        raise EncryptedColumnError(
+            f"the column {source.name} holds ciphertexts, but its type names no context",
+            hint="count an EncryptedString column or an encrypted_attribute",
+        )
+    return counts
 
 
 def _remaining(detail: wire.ContextDetail) -> int:
