@@ -39,6 +39,7 @@ var uncalled = map[string]string{
 	"hsm.Profiles":                   "The manual lists every profile",
 
 	// Other packages' tests use these hooks and shortcuts.
+	"api/sdk/internal/testguard.AddNode":        "Package sdktest registers its nodes",
 	"api/server/bootstrap.Server.Handler":       "Serves requests without a listener",
 	"cluster.Node.Snapshot":                     "Forces a snapshot, which is then searched for secrets",
 	"cluster/state.View.CountVisits":            "Measures work without timing it",
