@@ -8,6 +8,7 @@ import pytest
 import sqlalchemy as sa
 
 from cryptoserve_appliance import column_catalog, column_writer, fields
+from cryptoserve_appliance.columns import EncryptedString
 from cryptoserve_appliance.fastapi import EncryptedColumnError, RewrapError, backfill, count_versions, rewrap
 
 from .conftest import Node
@@ -242,3 +243,37 @@ def test_locked_database_is_reported(db: Any, monkeypatch: pytest.MonkeyPatch) -
         application.exec_driver_sql("update people set v = v")
         backfill(sa.create_engine(db.url.set(query={"timeout": "0"})), PEOPLE.c.v)
     assert (len(raised.value.progress.locked), raised.value.progress.last_key) == (3, None)
+
+
+class Wrapped(sa.TypeDecorator):
+    impl = EncryptedString("user-pii", strict=False)
+    cache_ok = True
+
+
+@on(["sqlite"])
+def test_wrapped_type_is_rewritten(db):
+    create(db)
+    table = sa.Table("people", sa.MetaData(), sa.Column("id", sa.Integer, primary_key=True), sa.Column("v", Wrapped()))
+
+    assert backfill(db, table.c.v).updated == len(NAMES)
+    assert rewrap(db, table.c.v).current == len(NAMES)
+
+
+class Unbindable(sa.TypeDecorator):
+    """Like an Integer that maps a bigint, it reads keys that the database then rejects as parameters."""
+
+    impl = sa.Integer
+    cache_ok = True
+
+    def process_bind_param(self, value, dialect):
+        return [value]
+
+
+@on(["sqlite"])
+def test_key_that_the_model_cannot_send_stops_no_rewrite(db):
+    create(db)
+    key = sa.Column("id", Unbindable(), primary_key=True)
+    table = sa.Table("people", sa.MetaData(), key, sa.Column("v", EncryptedString("user-pii", strict=False)))
+
+    done = backfill(db, table.c.v, chunk_size=1)
+    assert (done.updated, done.last_key) == (len(NAMES), None)

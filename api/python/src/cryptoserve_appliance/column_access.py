@@ -33,7 +33,10 @@ _OBSTACLES = {  # the problem and the fix, by the result of column_catalog.obsta
 def require_supported(engine: Any) -> None:
     """Rejects anything but an Engine for a supported database."""
     if not isinstance(engine, sqlalchemy.engine.Engine):
-        raise TypeError(f"a rewrap, backfill or count needs an Engine, not {type(engine).__name__}")
+        raise TypeError(
+            f"a rewrap, backfill or count needs an Engine, not {type(engine).__name__}; "
+            "with asyncio, use await connection.run_sync(lambda c: rewrap(c.engine, column))"
+        )
     if engine.dialect.name not in _DIALECTS:
         raise _unsupported(engine.dialect.name)
 

@@ -74,7 +74,7 @@ def _require_index(rows: Rows, digest: Digest) -> None:
 
     raise EncryptedColumnError(
         f"none of {len(tried)} sampled blind indexes matches its value",
-        hint="use the application's credential and column definition, or set the indexes to NULL if all are stale",
+        hint="use the application's credential and column definition",
     )
 
 

@@ -17,13 +17,17 @@ from .column_walk import Progress as Progress
 from .column_walk import RewrapError as RewrapError  # noqa: F401
 from .columns import EncryptedString
 from .errors import DecryptionError, KeyStateError
-from .sql_guard import EncryptedColumnError
+from .sql_guard import EncryptedColumnError, encrypted_type
 
 
 def _encrypted_string(column: Any) -> EncryptedString:
-    if not isinstance(column.type, EncryptedString):
-        raise EncryptedColumnError(f"the type of the column {column.name} is not EncryptedString")
-    return column.type
+    kind = encrypted_type(column)
+    if not isinstance(kind, EncryptedString):
+        raise EncryptedColumnError(
+            f"the type of the column {column.name} is not EncryptedString",
+            hint="pass the model's encrypted column or encrypted_attribute",
+        )
+    return kind
 
 
 def _row_bound(attribute: Any) -> Tuple[Any, List[Any], Callable[[Any], Any]]:

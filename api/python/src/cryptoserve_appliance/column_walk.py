@@ -101,7 +101,10 @@ class Rows:
     def resumes_at(self, key: Key, stored_key: Key) -> bool:
         """Whether a key selects the row that it was read from. The model's types may not restore its spelling."""
         select = sqlalchemy.select(*self.keys).where(self.stored_keys.equal(key, self._key_types)).limit(2)
-        return [tuple(row) for row in self._fetch(select)] == [stored_key]
+        try:
+            return [tuple(row) for row in self._fetch(select)] == [stored_key]
+        except exc.StatementError:  # the driver casts to the model's type, such as Integer for a bigint
+            return False
 
     def count(self, after: Optional[Key]) -> int:
         """Counts the rows after a key."""
