@@ -71,7 +71,8 @@ func ReplacedKeysLifetime(tenant ContextKeys, versions []*keys.Version, now time
 	var longest time.Duration
 	for _, v := range versions {
 		c := tenant.Context(v.Context)
-		if c == nil || v.ID == c.ActiveKey && v.DeactivatedAt == 0 {
+		isCurrent := c != nil && v.ID == c.ActiveKey && v.DeactivatedAt == 0
+		if isCurrent {
 			continue
 		}
 
