@@ -209,17 +209,6 @@ def test_rotation_invalidates_a_count(db: Any, node: Node) -> None:
             count_versions(db, STRICT.c.v)
 
 
-@on(["sqlite"])
-def test_versions_are_counted_only_with_a_context(db: Any) -> None:
-    untyped = sa.Table("people", sa.MetaData(), sa.Column("v", sa.Text))
-    fill(db, CONVERTING)
-    assert count_versions(db, untyped.c.v) == {"plaintext": ROWS}
-
-    backfill(db, LENIENT.c.v)
-    with pytest.raises(EncryptedColumnError, match="names no context"):
-        count_versions(db, untyped.c.v)
-
-
 def test_expiry_is_estimated_if_the_node_omits_it(application: CryptoServe, monkeypatch: pytest.MonkeyPatch) -> None:
     def omitted(lifetime: Any, age: int) -> Any:
         rotated = datetime.fromtimestamp(time.time() - age, timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.123Z")

@@ -6,7 +6,7 @@ from typing import Any, List, Optional, Sequence, Set
 
 from . import fields
 from .column_batches import Job
-from .column_credential import require_keys
+from .column_credential import require_keys, require_sibling_keys
 from .column_walk import Change, Rows
 from .columns import SEARCH_PLAINTEXT, EncryptedString
 from .sql_guard import EncryptedColumnError
@@ -17,14 +17,18 @@ _VALUE, _INDEX = 0, 1  # positions in a row, and in Rows.written
 class Backfill:
     """The conversion of one call of ``backfill``."""
 
-    def __init__(self, rows: Rows, kind: EncryptedString, decrypt: bool) -> None:
-        self._rows, self._kind, self._decrypt = rows, kind, decrypt
+    def __init__(self, rows: Rows, column: Any, decrypt: bool) -> None:
+        self._rows, self._column, self._decrypt = rows, column, decrypt
+        self._kind: EncryptedString = column.type
         self._exact: Set[str] = set()  # the differences that the database is known not to ignore
         self._has_upper = self._has_lower = False  # in any row so far
 
     def precheck(self) -> None:
         """Raises if the table shows that the configured credential lacks the application's keys."""
-        require_keys(self._rows, lambda sample: self._kind.read([row[_VALUE] for row in sample]), self._kind.digest)
+        kind = self._kind
+        verified = require_keys(self._rows, lambda sample: kind.read([row[_VALUE] for row in sample]), kind.digest)
+        if not verified:
+            require_sibling_keys(self._rows.engine, self._column)
 
     def widest(self, chunk: Sequence[Any]) -> List[Change]:
         """Like convert, but looks ahead to the encryption of a converting column, which needs the most room."""

@@ -7,12 +7,14 @@ and nothing of the model but the names. One statement reads the whole table.
 from __future__ import annotations
 
 import collections
-from typing import Any, Counter, Dict, Iterator, Sequence
+from typing import Any, Dict, Iterator, Sequence
 
 import sqlalchemy
 
 from . import column_access, column_catalog, column_expiry, fields
+from .sql_guard import encrypted_type
 
+_PLAINTEXT, _UNKNOWN = "plaintext", "unknown"
 _FETCH_SIZE = 1000  # rows in memory
 _MYSQL_NO_LIMIT = "LIMIT 18446744073709551615"  # overrides sql_select_limit
 
@@ -20,7 +22,8 @@ _MYSQL_NO_LIMIT = "LIMIT 18446744073709551615"  # overrides sql_select_limit
 def count_versions(engine: Any, column: Any) -> Dict[str, int]:
     """Counts a column's rows by the ID of their key version. It writes nothing.
 
-    Like ``rewrap``, it first waits for message keys. It raises EncryptedColumnError if the key is rotated meanwhile.
+    Like ``rewrap``, it first waits for message keys. It raises EncryptedColumnError if the key is rotated meanwhile,
+    or if the key versions belong to another cluster or tenant. A column whose type names no context is read twice.
 
     Unencrypted values count as "plaintext", and ciphertexts that name no version as "unknown". NULL is not counted.
     It raises EncryptedColumnError if the database may hide rows, as with a view or row-level security.
@@ -29,16 +32,21 @@ def count_versions(engine: Any, column: Any) -> Dict[str, int]:
     source = column_catalog.table_column(getattr(column.class_, binding.column) if binding else column)
     column_access.require_supported(engine)
 
-    return column_expiry.count_settled(binding, source, lambda: _count(engine, source))
+    context = binding.context if binding else getattr(encrypted_type(source), "context", None)
+    return column_expiry.count_settled(context, lambda: _count(engine, source))
 
 
-def _count(engine: Any, source: Any) -> Dict[str, int]:
-    counts: Counter[str] = collections.Counter()
+def _count(engine: Any, source: Any) -> column_expiry.Tally:
+    tally = column_expiry.Tally(collections.Counter(), {})
     with column_access.transaction(engine) as connection:
         column_access.require_all_rows(connection, source)
         for rows in _scan(connection, source):
-            counts.update(_version(value) for value, in rows if value is not None)
-    return dict(counts)
+            for stored in (_text(value) for value, in rows if value is not None):
+                label = _version(stored)
+                tally.counts[label] += 1
+                if label not in tally.contexts and label not in (_PLAINTEXT, _UNKNOWN):
+                    tally.contexts[label] = fields.context_of(stored)
+    return tally
 
 
 def _scan(connection: Any, source: Any) -> Iterator[Sequence[Any]]:
@@ -59,9 +67,13 @@ def _scan(connection: Any, source: Any) -> Iterator[Sequence[Any]]:
     yield from run(query, execution_options={"stream_results": True}).partitions(_FETCH_SIZE)
 
 
-def _version(value: Any) -> str:
-    """Returns the label of a value, which may be binary, or in SQLite a number."""
-    stored = bytes(value).decode("latin-1") if isinstance(value, (bytes, bytearray, memoryview)) else str(value)
+def _text(value: Any) -> str:
+    """Returns the text of a value, which may be binary, or in SQLite a number."""
+    return bytes(value).decode("latin-1") if isinstance(value, (bytes, bytearray, memoryview)) else str(value)
+
+
+def _version(stored: str) -> str:
+    """Returns the label of a value."""
     if not fields.looks_encrypted(stored):
-        return "plaintext"
-    return fields.protection(stored).key_id or "unknown"
+        return _PLAINTEXT
+    return fields.protection(stored).key_id or _UNKNOWN

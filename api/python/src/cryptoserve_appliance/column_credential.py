@@ -5,15 +5,17 @@ With another cluster's or tenant's credential, a backfill would make every row u
 
 from __future__ import annotations
 
+import contextlib
 import random
 import re
 from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Tuple
 
-from . import calls, fields
-from .blind_index import Digest
+from . import calls, column_origin, fields
+from .blind_index import Digest, pairs_of
 from .column_walk import Convert, Rows
+from .columns import EncryptedString
 from .errors import CryptoServeError
-from .sql_guard import EncryptedColumnError
+from .sql_guard import EncryptedColumnError, encrypted_type
 
 _FIRST_ROWS = 10  # tried first, which usually suffices
 _GROUP_ROWS = 128  # sampled from the whole table for each key version
@@ -26,19 +28,18 @@ _VALUE, _INDEX = 0, 1  # positions in a row
 _MAC = re.compile(r"[0-9a-f]{32,} *")  # a CHAR column adds spaces
 
 
-def require_keys(rows: Rows, read: Convert, digest: Optional[Digest] = None) -> None:
-    """Raises unless a ciphertext is readable or, if there are none, an index matches. A table with neither passes.
+def require_keys(rows: Rows, read: Convert, digest: Optional[Digest] = None) -> bool:
+    """Raises unless a ciphertext is readable or, if there are none, an index matches. With neither, it returns False.
 
     ``read`` returns an error for each unreadable row. ``digest`` computes the index that the rewrite writes, if any.
     """
     tried: List[Any] = []
     results: List[Any] = []
-    candidates = rows.source.startswith(fields.MARK) | rows.source.startswith("vault:v")
-    for sample in _samples(rows, candidates, _key_version):
+    for sample in _ciphertexts(rows):
         tried = sample
         results = read(sample)
         if not all(isinstance(result, CryptoServeError) for result in results):
-            return
+            return True
 
     if tried:
         keys = ", ".join(repr(rows.key(row)) for row in tried[:_NAMED_ROWS])
@@ -46,11 +47,59 @@ def require_keys(rows: Rows, read: Convert, digest: Optional[Digest] = None) -> 
             f"none of {len(tried)} sampled ciphertexts can be decrypted ({results[0]})",
             hint=f"use the application's credential and column definition, or repair rows such as {keys}",
         )
-    if digest is not None:
-        _require_index(rows, digest)
+    return digest is not None and _require_index(rows, digest)
 
 
-def _require_index(rows: Rows, digest: Digest) -> None:
+def require_sibling_keys(engine: Any, source: Any) -> None:
+    """Raises if another encrypted column of the table shows a foreign credential, and none shows the application's."""
+    rejection = None
+    for column in source.table.columns:
+        if column.name == source.name or encrypted_type(column) is None:
+            continue
+
+        try:
+            if _require_column_keys(engine, column):
+                return
+        except column_origin.NO_ACCESS:
+            continue
+        except EncryptedColumnError as error:
+            rejection = rejection or EncryptedColumnError(f"in the column {column.name}, {error}")
+
+    if rejection:
+        raise rejection
+
+
+def _require_column_keys(engine: Any, column: Any) -> bool:
+    """Like require_keys, for a column that is not rewritten. A known key ID suffices, and needs no row key."""
+    rows = Rows(engine, column, [index for indexed, index in pairs_of(column.table) if indexed.key == column.key])
+    if not rows.is_readable():
+        return False
+
+    contexts: Dict[str, str] = {}
+    for sample in _ciphertexts(rows):
+        contexts |= {fields.protection(row[_VALUE]).key_id: fields.context_of(row[_VALUE]) for row in sample}
+        if any(column_origin.holder(context, contexts) for context in set(contexts.values()) - {""}):
+            return True
+
+    if isinstance(column.type, EncryptedString):
+        kind: EncryptedString = column.type
+        return require_keys(rows, lambda sample: kind.read([row[_VALUE] for row in sample]), kind.digest)
+
+    for context in {context for key_id, context in contexts.items() if column_origin.is_native(context, key_id)}:
+        with contextlib.suppress(*column_origin.NO_ACCESS):
+            fields.call(calls.read_context(context))
+            raise EncryptedColumnError(
+                f"no sampled key version belongs to the context {context}", hint="use the application's credential"
+            )
+    return False
+
+
+def _ciphertexts(rows: Rows) -> Iterator[List[Any]]:
+    candidates = rows.source.startswith(fields.MARK) | rows.source.startswith("vault:v")
+    return _samples(rows, candidates, _key_version)
+
+
+def _require_index(rows: Rows, digest: Digest) -> bool:
     def matches(sample: Sequence[Any], key: str, version: int) -> bool:
         computed = fields.index_all(key, version, digest.column_name, [row[_VALUE] for row in sample])
         return any(index == row[_INDEX].rstrip() for index, row in zip(computed, sample))
@@ -59,15 +108,15 @@ def _require_index(rows: Rows, digest: Digest) -> None:
     candidates = rows.source.isnot(None) & rows.written[_INDEX].isnot(None)
     for tried in _samples(rows, candidates, _indexed_plaintext):
         if matches(tried, digest.key, digest.version):
-            return
+            return True
     if not tried:
-        return
+        return False
 
     # The index's key or version may have been changed. A match under the former one identifies the tenant as well.
     for key, version in _other_index_keys(digest):
         try:
             if matches(tried[:: len(tried) // _FIRST_ROWS + 1], key, version):
-                return
+                return True
         except CryptoServeError as error:  # the application need not be able to use every key
             if error.retryable:
                 raise

@@ -8,19 +8,25 @@ import math
 import sys
 import time
 from datetime import datetime, timezone
-from typing import Any, Callable, Dict, Optional
+from typing import Callable, Counter, Dict, NamedTuple, Optional
 
 from sqlalchemy import exc, util
 
-from . import calls, fields, wire
-from .row_binding import RowBinding
-from .sql_guard import EncryptedColumnError, encrypted_type
+from . import calls, column_origin, fields, wire
+from .sql_guard import EncryptedColumnError
 
 log = logging.getLogger("cryptoserve_appliance")
 
 _LONGEST_WAIT = 80  # seconds; this covers a lifetime of one minute and _ISSUING_LAG
 _ISSUING_LAG = 15  # seconds for which a node that misses a rotation can issue the replaced version's message keys
 _CLOCK_MARGIN = 60  # seconds by which the local clock may be ahead of the node's
+
+
+class Tally(NamedTuple):
+    """The result of one scan of a column."""
+
+    counts: Counter[str]
+    contexts: Dict[str, str]  # the context that the ciphertexts name, by key ID
 
 
 def await_message_keys(context: str) -> str:
@@ -40,32 +46,44 @@ def await_message_keys(context: str) -> str:
         _sleep(remaining)
 
 
-def count_settled(binding: Optional[RowBinding], source: Any, count: Callable[[], Dict[str, int]]) -> Dict[str, int]:
-    """Runs a count while applications can write only under the active key version of the column's context."""
-    context = binding.context if binding else getattr(encrypted_type(source), "context", None)
-    if context is None:
-        return _require_no_versions(source, count())
+def count_settled(context: Optional[str], count: Callable[[], Tally]) -> Dict[str, int]:
+    """Runs a count while applications can write only under the active key version of the column's context.
 
-    active = await_message_keys(context)
-    counts = count()
+    If the column declares no context, a first count learns it from the ciphertexts. A second one always follows,
+    because message keys may have expired during the first.
+    """
+    active = {context: await_message_keys(context)} if context else {}
+    while True:
+        tally = count()
+        names = {context} if context else set(tally.contexts.values()) - {""}
+        contexts = {_current_name(name, tally) for name in names}
+        if contexts <= active.keys():
+            break
+        active |= {name: await_message_keys(name) for name in sorted(contexts - active.keys())}
 
-    if fields.call(calls.read_context(context))["key_id"] != active:
-        error = EncryptedColumnError(
-            f"the key of {context} was rotated during the count", hint="rewrap the column and count again"
-        )
-        error.retryable = True
-        raise error
-    return counts
+    for name, key_id in active.items():
+        if fields.call(calls.read_context(name))["key_id"] != key_id:
+            error = EncryptedColumnError(
+                f"the key of {name} was rotated during the count", hint="rewrap the column and count again"
+            )
+            error.retryable = True
+            raise error
+    return dict(tally.counts)
 
 
-def _require_no_versions(source: Any, counts: Dict[str, int]) -> Dict[str, int]:
-    """Rejects a count of key versions in a column without a context, whose message keys cannot be looked up."""
-    if counts.keys() - {"plaintext", "unknown"}:
+def _current_name(context: str, tally: Tally) -> str:
+    """Returns the name under which the credential finds the counted key versions. It rejects a foreign credential."""
+    if not any(column_origin.is_native(context, key_id) for key_id in tally.contexts):
+        return context
+
+    name = column_origin.holder(context, tally.contexts)
+    if name is None:
+        cluster, tenant = column_origin.credential()
         raise EncryptedColumnError(
-            f"the column {source.name} holds ciphertexts, but its type names no context",
-            hint="count an EncryptedString column or an encrypted_attribute",
+            f"none of the counted key versions belongs to the context {context} in cluster {cluster}, tenant {tenant}",
+            hint="use the application's credential, with a grant for the context that encrypted the column",
         )
-    return counts
+    return name
 
 
 def _remaining(detail: wire.ContextDetail) -> int:

@@ -133,7 +133,8 @@ def backfill(
     spelling to their row's key. Rows that need none of these are not written.
 
     It writes nothing unless a ciphertext in a sample of the table decrypts or, if there are none, an existing index
-    matches. A table with neither proceeds. It does not wait for message keys.
+    matches. If the column has neither, it checks the other encrypted columns. A table with neither proceeds. It does
+    not wait for message keys.
 
     ``decrypt`` reverses a conversion: it stores the values of a converting column as plaintext.
     """
@@ -144,8 +145,8 @@ def backfill(
         return _rebinding(engine, column).run(after, chunk_size, progress)
 
     source = table_column(column)
-    kind = _encrypted_string(source)
+    _encrypted_string(source)
     indexes = [index for indexed, index in blind_index.pairs_of(source.table) if indexed.key == source.key]
     rows = Rows(engine, source, indexes)
-    conversion = Backfill(rows, kind, decrypt)
+    conversion = Backfill(rows, source, decrypt)
     return Walk(rows, conversion.precheck, conversion.convert, conversion.widest).run(after, chunk_size, progress)

@@ -12,7 +12,7 @@ from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Set,
 import sqlalchemy
 from sqlalchemy import exc
 
-from . import blind_index, calls, column_access, fields
+from . import blind_index, column_access, column_origin, fields
 from .column_keys import Key, Keys, Stored
 from .column_writer import Write, Writer
 from .errors import CryptoServeError
@@ -89,6 +89,16 @@ class Rows:
             column_access.require_all_rows(connection, self.source)
             connection.execute(self._select.limit(0)).close()  # the database reports a missing table or column
             self.stored_keys.check(connection, self._present)
+
+    def is_readable(self) -> bool:
+        """Whether the database has the columns, which a pending migration may add, and lets this role read them."""
+        try:
+            self._fetch(self._select.limit(0))
+        except exc.DBAPIError as error:
+            if error.connection_invalidated:
+                raise
+            return False
+        return True
 
     def key(self, row: Any) -> Key:
         """Returns a row's primary key."""
@@ -171,12 +181,13 @@ class Walk:
     """
 
     def __init__(
-        self, rows: Rows, precheck: Callable[[], None], convert: Convert, widest: Optional[Convert] = None
+        self, rows: Rows, precheck: Callable[[], object], convert: Convert, widest: Optional[Convert] = None
     ) -> None:
         self._rows, self._convert, self._widest = rows, convert, widest or convert
         self._precheck = precheck
         self._name = f"{rows.source.table.name}.{rows.source.name}"
         self._done = Progress()
+        self._started = False  # whether a row may have been written
         self._first_error: Optional[Exception] = None
 
     def run(self, after: Optional[Key], size: int, report: Optional[Callable[[Progress], object]]) -> Progress:
@@ -205,13 +216,13 @@ class Walk:
             writer.check_widths([new for new in self._widest(rows.longest(after)) if isinstance(new, dict)])
 
         for chunk in rows.chunks(after, size):
+            self._started = True
             self._rewrite(writer, chunk)
             yield True
 
     def _start(self) -> None:
         """Records whose credential is configured, and runs the precheck."""
-        tenant = fields.call(calls.read_current_application())["tenant"]
-        cluster = fields.call(calls.state())["cluster"]
+        cluster, tenant = column_origin.credential()
         self._done = replace(self._done, cluster=cluster, tenant=tenant)
 
         try:
@@ -229,9 +240,17 @@ class Walk:
             raise
         except CryptoServeError as failure:
             cause = failure
+            permanent = isinstance(failure, EncryptedColumnError) and not failure.retryable
         except exc.SQLAlchemyError as failure:
             # The parameters and the driver's message may quote values that were not encrypted yet.
             cause = EncryptedColumnError(f"the database raised {type(getattr(failure, 'orig', failure)).__name__}")
+            permanent = False
+
+        if not self._started:
+            raise _error(f"rewriting {self._name} did not start: {cause}", "", self._done, cause) from cause
+        if permanent:  # the cause has the fix, without which resuming fails again
+            message = f"rewriting {self._name} stopped after {self._done.read} rows: {cause}"
+            raise _error(message, "", self._done, cause) from cause
 
         message = f"rewriting {self._name} was interrupted after {self._done.read} rows: {cause}"
         raise _error(message, "resume with after=error.progress.last_key", self._done, cause) from cause

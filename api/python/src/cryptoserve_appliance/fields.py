@@ -291,11 +291,20 @@ class Protection(NamedTuple):
 def protection(stored: str) -> Protection:
     """Reads the header of a stored ciphertext. The result is empty if it has none."""
     try:
-        frame = a2b_base64(_base64_of(stored))
-        header = json.loads(frame[2 : 2 + int.from_bytes(frame[:2], "big")])
+        header = _header(stored)
         return Protection(str(header["kid"]), str(header.get("alg")), str(header.get("v")))
     except (ValueError, KeyError, TypeError, RecursionError):
         return Protection()
+
+
+def context_of(stored: str) -> str:
+    """Returns the context that a stored ciphertext names, if any. The ciphertext must have a key ID."""
+    return str(_header(stored).get("ctx", ""))
+
+
+def _header(stored: str) -> Any:
+    frame = a2b_base64(_base64_of(stored))
+    return json.loads(frame[2 : 2 + int.from_bytes(frame[:2], "big")])
 
 
 def looks_encrypted(value: str) -> bool:
