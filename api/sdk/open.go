@@ -72,13 +72,6 @@ func Open(ctx context.Context, cfg Config) (*App, error) {
 // Client returns the low-level client, authenticated as the application.
 func (a *App) Client() *client.Client { return a.client }
 
-// TenantID returns the ID of the tenant that the application's access token names, for messages. It does not verify the
-// token, and returns "" if the token is opaque or cannot be obtained.
-func (a *App) TenantID(ctx context.Context) string {
-	token, _ := a.client.TokenSource().Token(ctx) // no token names no tenant
-	return claimsOf(token).Tenant
-}
-
 // connect returns a client that is authenticated as the application.
 func (c *Config) connect(ctx context.Context) (*client.Client, error) {
 	settings, err := c.resolve()

@@ -14,7 +14,6 @@ import (
 
 	"cryptoserve/api/sdk"
 	"cryptoserve/api/sdk/sqlcolumn"
-	"cryptoserve/engine/enginetest"
 )
 
 // memoryTable is a database/sql driver that understands only the statements that Rewrap and CountVersions send to
@@ -139,6 +138,11 @@ func (f *fixture) openTable(table *memoryTable) *sql.DB {
 	return db
 }
 
+func countsOf(p sqlcolumn.Progress) sqlcolumn.Progress {
+	p.Cluster, p.Tenant = "", ""
+	return p
+}
+
 func TestColumnRejectsOtherDatabases(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -220,8 +224,8 @@ func TestColumnRewrapChecksTheCredential(t *testing.T) {
 	table := &memoryTable{values: append([]driver.Value{"plain", "plain"}, slices.Repeat([]driver.Value{good}, 300)...)}
 	before := slices.Clone(table.values)
 	got, err := other.column(other.openSDK(), sqlcolumn.Config{Bind: true}).Rewrap(t.Context(), f.openTable(table), opts)
-	named := strings.Contains(fmt.Sprint(err), "tenant "+enginetest.TenantID)
-	if !named || got != (sqlcolumn.Progress{}) || !slices.Equal(table.values, before) {
+	named := strings.Contains(fmt.Sprint(err), "tenant default")
+	if !named || countsOf(got) != (sqlcolumn.Progress{}) || !slices.Equal(table.values, before) {
 		t.Errorf("another cluster: %+v, %v", got, err)
 	}
 
@@ -275,9 +279,9 @@ func TestColumnRewrap(t *testing.T) {
 	}
 	var reported []sqlcolumn.Progress
 	opts := sqlcolumn.RewrapOptions{PageRows: 2}
-	opts.Progress = func(p sqlcolumn.Progress) { reported = append(reported, p) }
+	opts.Progress = func(p sqlcolumn.Progress) { reported = append(reported, countsOf(p)) }
 	got, err := column.Rewrap(ctx, db, opts)
-	if got != (sqlcolumn.Progress{Rewrapped: 1, Changed: 1, Failed: 1, Last: int64(3)}) || !errors.Is(err, errDown) ||
+	if countsOf(got) != (sqlcolumn.Progress{Rewrapped: 1, Changed: 1, Failed: 1, Last: int64(3)}) || !errors.Is(err, errDown) ||
 		!errors.Is(err, sqlcolumn.ErrNotEncrypted) || strings.Contains(err.Error(), "example.com") ||
 		!slices.Equal(reported, []sqlcolumn.Progress{{Rewrapped: 1, Changed: 1, Last: int64(2)}}) {
 		t.Fatalf("interrupted run: %+v, reported %+v, %v", got, reported, err)
@@ -286,13 +290,13 @@ func TestColumnRewrap(t *testing.T) {
 	table.beforeUpdate, opts.After = func(int64) error { return nil }, got.Last
 	got, err = column.Rewrap(ctx, db, opts)
 	failure, _ := errors.AsType[*sqlcolumn.Error](err)
-	if got != (sqlcolumn.Progress{Rewrapped: 2, Failed: 1, Last: int64(6)}) || !errors.Is(err, sdk.ErrDecryptFailed) ||
+	if countsOf(got) != (sqlcolumn.Progress{Rewrapped: 2, Failed: 1, Last: int64(6)}) || !errors.Is(err, sdk.ErrDecryptFailed) ||
 		failure.Key != int64(5) {
 		t.Fatalf("resumed run: %+v, %v", got, err)
 	}
 
 	table.values[3], table.values[5], opts.After = nil, nil, nil
-	if got, err = column.Rewrap(ctx, db, opts); got != (sqlcolumn.Progress{Current: 4, Last: int64(6)}) || err != nil {
+	if got, err = column.Rewrap(ctx, db, opts); countsOf(got) != (sqlcolumn.Progress{Current: 4, Last: int64(6)}) || err != nil {
 		t.Fatalf("repeated run: %+v, %v", got, err)
 	}
 	for row, want := range map[int]string{0: "a", 2: "updated", 4: "c", 6: "d"} {

@@ -21,10 +21,24 @@ def fill(db: Any, keys: Sequence[str], table: str = "people") -> str:
 
 
 def assert_rejected(go_column: Any, cause: str, *options: str) -> None:
-    for action in "-count", "-rewrap":
-        for handle in "db", "tx":
-            result = go_column(action, "-handle", handle, *options)
-            assert result.returncode == 1 and cause in result.stderr, (action, handle, result.stderr)
+    for action, handle in ("-count", "db"), ("-rewrap", "db"), ("-rewrap", "tx"):
+        result = go_column(action, "-handle", handle, *options)
+        assert result.returncode == 1 and cause in result.stderr, (action, handle, result.stderr)
+
+
+@on(TRANSACTIONAL)
+def test_count_reads_committed_rows(db: Any, go_column: Any) -> None:
+    execute(db, "create table people (id integer primary key, v text)")
+    old = fill(db, ["1", "2"])
+    for handle in "tx", "begun":
+        assert "pass a *sql.DB" in go_column("-count", "-handle", handle).stderr, handle
+
+    options = []
+    if db.dialect.name == "mysql":
+        options = ["-dsn", f"root@unix({db.url.query['unix_socket']})/test?tx_isolation=%27READ-UNCOMMITTED%27"]
+    with db.begin() as writer:
+        writer.exec_driver_sql("update people set v = 'uncommitted'")
+        assert json.loads(go_column("-count", *options).stdout) == {old: 2}
 
 
 @on(TRANSACTIONAL)

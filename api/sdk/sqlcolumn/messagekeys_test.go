@@ -61,7 +61,7 @@ func TestCountStartsAfterMessageKeysExpire(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				start, counted := time.Now(), false
-				counts, err := countSettled(t.Context(), &tt.node, "pii", func() (map[string]int, error) {
+				counts, err := countSettled(t.Context(), &tt.node, "pii", func(*wire.ContextDetail) (map[string]int, error) {
 					counted = time.Since(start) == tt.elapsed
 					return map[string]int{"a": 1}, nil
 				})

@@ -191,13 +191,13 @@ func (t *table) selectValue() string {
 // It catches what the checks of the key cannot foresee, such as a row whose key changed during the run.
 func (p *pager) checkComplete(ctx context.Context, after any, versions map[string]bool) error {
 	condition, args := p.following(after)
-	counts, err := p.countVersions(ctx, condition, args...)
+	found, err := p.countVersions(ctx, condition, args...)
 	if err != nil {
 		return err
 	}
 
 	missed := 0
-	for version, rows := range counts {
+	for version, rows := range found.rows {
 		if !versions[version] {
 			missed += rows
 		}

@@ -50,6 +50,10 @@ type Progress struct {
 	Last any
 	// Locked counts the rows that were skipped because another transaction kept them locked.
 	Locked int
+
+	// Cluster is the ID of the cluster whose keys were used, and Tenant is the name of the tenant in it. Each is
+	// "unknown" if the node did not report it.
+	Cluster, Tenant string
 }
 
 // storedRow is a row that Rewrap has read.
@@ -74,13 +78,17 @@ type storedRow struct {
 //
 // Before it writes, Rewrap rejects a table that can hide rows, a key that it cannot page by, and a credential that
 // decrypts none of a sample of the ciphertexts. Afterward it scans the rows again, and fails if it has missed one.
+// It returns ErrRotated if the context's key was rotated during the run.
 //
 // A bad value or a row that stays locked does not stop the run. The returned error then joins an *Error for each of the
 // first 100 such rows. A failed request or database statement stops the run. So does a column that does not keep a value
 // as it was written; that write is undone.
 func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progress, error) {
 	progress := Progress{Last: opts.After}
-	if _, err := awaitMessageKeys(ctx, c.app.Client(), c.cfg.Context); err != nil {
+	progress.Cluster, progress.Tenant = c.identity(ctx)
+
+	detail, err := awaitMessageKeys(ctx, c.app.Client(), c.cfg.Context)
+	if err != nil {
 		return progress, c.wrap(err)
 	}
 
@@ -130,6 +138,10 @@ func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progres
 		}
 		return err
 	})
+
+	if err == nil {
+		err = checkNotRotated(ctx, c.app.Client(), c.cfg.Context, detail.KeyID)
+	}
 
 	seemsComplete := err == nil && len(failures) == 0 && len(versions) > 0
 	if seemsComplete {

@@ -98,8 +98,16 @@ func (c *Column) checkCredential(ctx context.Context, t *table, firstPage []*sto
 		return nil
 	}
 
-	state, _ := c.app.Client().State(ctx) // the error below matters more
+	cluster, tenant := c.identity(ctx)
 	return fmt.Errorf("none of %d sampled ciphertexts can be decrypted in cluster %s, tenant %s, so nothing was written; "+
 		"use the application's own credential and Config: %w",
-		len(rows), cmp.Or(state.Cluster, "unknown"), cmp.Or(c.app.TenantID(ctx), "unknown"), rows[0].result.Err)
+		len(rows), cluster, tenant, rows[0].result.Err)
+}
+
+// identity returns the ID of the credential's cluster and the name of its tenant. They only label a result, so a failed
+// request yields "unknown".
+func (c *Column) identity(ctx context.Context) (cluster, tenant string) {
+	state, _ := c.app.Client().State(ctx)
+	current, _ := c.app.Client().CurrentApplication(ctx)
+	return cmp.Or(state.Cluster, "unknown"), cmp.Or(current.Tenant, "unknown")
 }

@@ -67,7 +67,7 @@ func main() {
 	flag.BoolVar(&o.insert, "insert", false, "make -set insert the row")
 	flag.BoolVar(&o.rewrap, "rewrap", false, "rewrap the column and print the totals")
 	flag.BoolVar(&o.count, "count", false, "print the number of rows by key version")
-	flag.StringVar(&o.handle, "handle", "db", "what -rewrap and -count work on: db, tx, or minimal (no transactions)")
+	flag.StringVar(&o.handle, "handle", "db", "what -rewrap and -count work on: db, tx, begun (a connection in a transaction) or minimal")
 	flag.IntVar(&o.pageRows, "page-rows", 0, "rows that -rewrap reads at a time")
 	flag.Parse()
 
@@ -181,6 +181,16 @@ func maintain(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *opti
 	switch o.handle {
 	case "minimal":
 		handle = struct{ sqlcolumn.DB }{db}
+	case "begun":
+		conn, err := db.Conn(ctx)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = conn.Close() }() // the process is about to exit
+		if _, err := conn.ExecContext(ctx, "BEGIN"); err != nil {
+			return err
+		}
+		handle = conn
 	case "tx":
 		tx, err := db.BeginTx(ctx, nil)
 		if err != nil {
