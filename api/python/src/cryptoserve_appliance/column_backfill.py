@@ -17,9 +17,9 @@ _VALUE, _INDEX = 0, 1  # positions in a row, and in Rows.written
 class Backfill:
     """The conversion of one call of ``backfill``."""
 
-    def __init__(self, rows: Rows, column: Any, decrypt: bool) -> None:
+    def __init__(self, rows: Rows, column: Any, kind: EncryptedString, decrypt: bool) -> None:
         self._rows, self._column, self._decrypt = rows, column, decrypt
-        self._kind: EncryptedString = column.type
+        self._kind = kind
         self._exact: Set[str] = set()  # the differences that the database is known not to ignore
         self._has_upper = self._has_lower = False  # in any row so far
 

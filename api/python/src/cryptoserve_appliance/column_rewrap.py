@@ -145,8 +145,8 @@ def backfill(
         return _rebinding(engine, column).run(after, chunk_size, progress)
 
     source = table_column(column)
-    _encrypted_string(source)
+    kind = _encrypted_string(source)
     indexes = [index for indexed, index in blind_index.pairs_of(source.table) if indexed.key == source.key]
     rows = Rows(engine, source, indexes)
-    conversion = Backfill(rows, source, decrypt)
+    conversion = Backfill(rows, source, kind, decrypt)
     return Walk(rows, conversion.precheck, conversion.convert, conversion.widest).run(after, chunk_size, progress)
