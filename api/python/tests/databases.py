@@ -65,8 +65,10 @@ def db(request: Any, application: Any, tmp_path: Path) -> Iterator[Any]:
     made.dispose()
 
 
-def on(kinds: List[str]) -> pytest.MarkDecorator:
-    """Runs a test with each kind of ``db``."""
+def on(kinds: List[str]) -> Any:
+    """Runs a test with each kind of ``db``. Without kinds, the test belongs to the run with TEST_SERVERS."""
+    if not kinds:
+        return lambda test: None  # pytest collects only functions
     return pytest.mark.parametrize("db", kinds, indirect=True)
 
 

@@ -193,26 +193,26 @@ def test_row_security_is_named(db: Any, isolation: str, monkeypatch: pytest.Monk
         count_versions(clerk, PEOPLE.c.v)
 
 
-if MARIADB:
+@on(MARIADB[:1])
+def test_history_is_named(db: Any) -> None:
+    create(db)
+    execute(db, "alter table people add system versioning")
+    assert_rejected(db, "people is system-versioned")
 
-    @on(MARIADB[:1])
-    def test_history_is_named(db: Any) -> None:
-        create(db)
-        execute(db, "alter table people add system versioning")
-        assert_rejected(db, "people is system-versioned")
 
-    @on(MARIADB[:1])
-    def test_key_type_is_named(db: Any) -> None:
-        execute(db, "create table people (id enum('b', 'a') primary key, v text)")
-        assert_rejected(db, "id of the type enum", rewrap, backfill)
+@on(MARIADB[:1])
+def test_key_type_is_named(db: Any) -> None:
+    execute(db, "create table people (id enum('b', 'a') primary key, v text)")
+    assert_rejected(db, "id of the type enum", rewrap, backfill)
 
-    @on(MARIADB[:1])
-    def test_select_limit_hides_no_row(db: Any) -> None:
-        create(db)
-        limited = sa.create_engine(db.url, connect_args={"init_command": "set sql_select_limit = 1"})
-        assert count_versions(limited, PEOPLE.c.v) == {"plaintext": 3}
-        assert backfill(limited, PEOPLE.c.v).updated == 3
-        limited.dispose()
+
+@on(MARIADB[:1])
+def test_select_limit_hides_no_row(db: Any) -> None:
+    create(db)
+    limited = sa.create_engine(db.url, connect_args={"init_command": "set sql_select_limit = 1"})
+    assert count_versions(limited, PEOPLE.c.v) == {"plaintext": 3}
+    assert backfill(limited, PEOPLE.c.v).updated == 3
+    limited.dispose()
 
 
 @on(["sqlite"])
