@@ -88,7 +88,7 @@ func fakeServer(t *testing.T) string {
 	script := "#!/bin/sh\ntrap 'exit 0' TERM\necho ready " + server.URL + "\necho dir " + dir + "\nwhile :; do sleep 0.05; done\n"
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	for name, content := range map[string][]byte{"server": []byte(script), "ca.pem": ca} {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o700); err != nil { //nolint:gosec // an executable
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
