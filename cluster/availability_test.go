@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,7 @@ func installedTiming(c *Config) { c.ShortTiming = false }
 // faults are the faults of one node.
 type faults struct {
 	frozen   atomic.Bool // writes wait
+	full     atomic.Bool // writes to the log fail
 	syncTime atomic.Int64
 	unfit    atomic.Bool
 }
@@ -41,6 +43,10 @@ func (f *faults) inject(c *Config) {
 
 	c.wrapStores = func(logs raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
 		slowLogs := &faultyLogs{logs, func(next func() error) error {
+			if f.full.Load() {
+				return syscall.ENOSPC
+			}
+
 			f.sync(1)
 			return next()
 		}}
@@ -85,6 +91,7 @@ func (g faultyCluster) of(n *Node) *faults { return g.faults[n.cfg.NodeID] }
 func (g faultyCluster) repairDisks() {
 	for _, f := range g.faults {
 		f.frozen.Store(false)
+		f.full.Store(false)
 		f.syncTime.Store(0)
 	}
 }

@@ -47,12 +47,14 @@ func (n *Node) LeaseLeft() time.Duration { return n.fence.Remaining() }
 // refreshLoop periodically sends the leader a lease renewal request with a new nonce. The lease is renewed when this
 // node applies the tick (a log entry) that contains the nonce.
 func (n *Node) refreshLoop() {
+	var pace followerPace
+
 	n.every(n.ctx, fence.RefreshInterval, func(ctx context.Context) {
 		leader := n.leader()
 		if n.solo.Load() || leader == "" || n.checkingRollback.Load() || n.fsm.nodeRemoved.Load() || n.fsm.failure() != nil {
 			return
 		}
-		if n.Standby() || n.releasing.Load() {
+		if n.Standby() || !n.keepsUp(ctx, leader, &pace) || n.releasing.Load() {
 			return
 		}
 
