@@ -11,9 +11,9 @@ import (
 	"cryptoserve/engine/sys/deadline"
 )
 
-// barrierGroup lets concurrent callers share one barrier. A barrier is an empty log entry: a node that has applied it
-// has also applied every earlier write. Each round appends one barrier. A caller joins the next round, not the running
-// one, so that its barrier follows everything committed before the call.
+// barrierGroup lets concurrent callers share one barrier. A barrier is a log index: a node that has applied it has also
+// applied every earlier write. Each round obtains one barrier. A caller joins the next round, not the running one, so
+// that its barrier follows everything committed before the call.
 type barrierGroup struct {
 	mu      sync.Mutex
 	next    *barrierRound
@@ -61,17 +61,18 @@ func (r *barrierGroup) run(do func() (uint64, error)) {
 	}
 }
 
-// Barrier blocks until this node has applied everything committed before the call. Concurrent callers share one log
-// entry. If ctx has no deadline, the timeout is ten seconds.
+// Barrier blocks until this node has applied everything committed before the call. If ctx has no deadline, the timeout
+// is ten seconds.
 func (n *Node) Barrier(ctx context.Context) error {
 	ctx, cancel := withDefaultTimeout(ctx)
 	defer cancel()
-	_, err := n.awaitBarrier(ctx, n.sharedBarrierIndex)
+
+	_, err := n.awaitBarrier(ctx, n.readIndex)
 	return err
 }
 
-// awaitBarrier calls the "get" function to obtain the index of a barrier entry, retrying while there is no leader. It
-// then waits until this node has applied that entry.
+// awaitBarrier calls the "get" function to obtain the index of a barrier, retrying while there is no leader. It then
+// waits until this node has applied that index.
 func (n *Node) awaitBarrier(ctx context.Context, get func(context.Context) (uint64, error)) (uint64, error) {
 	for pause := pollInterval; ; pause = min(2*pause, 100*time.Millisecond) {
 		err := n.stoppedErr()
@@ -156,7 +157,7 @@ func (n *Node) appendBarrier(ctx context.Context, mark bool) (uint64, error) {
 
 func (n *Node) serveBarrier(ctx context.Context, c barrierRequest) leaderResponse {
 	if !n.isLeader() {
-		return leaderResponse{Code: resultNotLeader, Detail: "the contacted node is not the leader"}
+		return leaderResponse{Code: resultNotLeader, Detail: errNotLeader.Error()}
 	}
 	get := n.sharedBarrierIndex
 	if c.Mark {

@@ -126,7 +126,10 @@ func testForwards(t *testing.T) {
 	}
 
 	// Non-members, unknown methods and malformed requests are rejected.
-	for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
+	methods := []string{
+		methodPropose, methodBarrier, methodReadIndex, methodTerm, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer,
+	}
+	for _, method := range methods {
 		if _, err := leader.serve(testContext(t), "node-9", method, nil); err == nil || !strings.Contains(err.Error(), "not an active member") {
 			t.Errorf("%s: got %v, want an error containing \"not an active member\"", method, err)
 		}
@@ -134,7 +137,7 @@ func testForwards(t *testing.T) {
 	if _, err := leader.serve(testContext(t), follower.cfg.NodeID, "other", nil); err == nil || !strings.Contains(err.Error(), "not known") {
 		t.Errorf("got %v, want an error containing \"not known\"", err)
 	}
-	for _, method := range []string{methodPropose, methodBarrier, methodRefresh, methodApplied, methodStatus, methodDigest, methodTransfer} {
+	for _, method := range methods {
 		if _, err := leader.serve(testContext(t), follower.cfg.NodeID, method, []byte{0xff}); !errors.Is(err, command.ErrMalformed) {
 			t.Errorf("%s: got %v, want command.ErrMalformed", method, err)
 		}

@@ -28,6 +28,8 @@ type fsm struct {
 	db      *memdb.MemDB
 	view    atomic.Pointer[state.View]
 	epoch   atomic.Uint64
+	// appliedTerm is the term of the latest entry that this process applied.
+	appliedTerm atomic.Uint64
 	// pendingPurges counts the operations that may have left destroyed key material on disk; see Node.Compact.
 	pendingPurges atomic.Uint64
 
@@ -118,6 +120,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	state.FlushCounts(txn)
 	txn.Commit()
 	f.publish(e)
+	f.appliedTerm.Store(logs[len(logs)-1].Term)
 	return responses
 }
 

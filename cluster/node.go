@@ -92,8 +92,10 @@ type Node struct {
 	solo                atomic.Bool
 	refreshes           fence.Collector // lease renewal requests that the leader has received
 	commitAnnouncements chan struct{}
-	barriers            barrierGroup
-	barrierTerm         uint64 // last term in which awaitTermBarrier succeeded; owned by reconcileLoop
+	barriers            barrierGroup // see sharedBarrierIndex
+	readIndexCalls      barrierGroup // see askForReadIndex
+	confirmations       barrierGroup // see leaderBarrier
+	barrierTerm         uint64       // last term in which awaitTermBarrier succeeded; owned by reconcileLoop
 
 	snapshotLock chan struct{} // semaphore; see lockSnapshots
 	reloadMu     sync.Mutex    // see reloadRaft

@@ -56,5 +56,10 @@ func (n *Node) awaitNewEntry(ctx context.Context) error {
 	if n.solo.Load() {
 		return n.await(ctx, n.raft.Barrier(0))
 	}
-	return n.Barrier(ctx)
+
+	ctx, cancel := withDefaultTimeout(ctx)
+	defer cancel()
+
+	_, err := n.awaitBarrier(ctx, n.sharedBarrierIndex)
+	return err
 }

@@ -19,6 +19,8 @@ const rpcTimeout = time.Second
 const (
 	methodPropose     = "propose"
 	methodBarrier     = "place"
+	methodReadIndex   = "read-index"
+	methodTerm        = "term"
 	methodRefresh     = "refresh"
 	methodRelease     = "release"
 	methodApplied     = "applied"
@@ -61,12 +63,22 @@ type barrierRequest struct {
 	Mark bool `cbor:"1,keyasint,omitempty"` // make every node retain its state for a digest comparison
 }
 
+// termRequest asks a voter to confirm that no later term has begun.
+type termRequest struct {
+	Term uint64 `cbor:"1,keyasint"`
+}
+
+type readIndexResponse struct {
+	Index uint64 `cbor:"1,keyasint"`
+}
+
 type refreshRequest struct {
 	Nonce [16]byte `cbor:"1,keyasint"`
 }
 
 // indexRequest names a log index. A methodApplied call returns once the peer has applied that index. A methodDigest
-// call returns the peer's state digest at that index. A methodRelease call gives up the caller's leases up to it.
+// call returns the peer's state digest at that index. A methodRelease call gives up the caller's leases up to it. A
+// methodReadIndex call states the caller's applied index.
 type indexRequest struct {
 	Index uint64 `cbor:"1,keyasint"`
 }
@@ -125,6 +137,13 @@ func (n *Node) serve(ctx context.Context, from, method string, request []byte) (
 		response, err = decodeAndHandle(request, func(c proposeRequest) (leaderResponse, error) { return n.servePropose(ctx, from, c), nil })
 	case methodBarrier:
 		response, err = decodeAndHandle(request, func(c barrierRequest) (leaderResponse, error) { return n.serveBarrier(ctx, c), nil })
+	case methodReadIndex:
+		response, err = decodeAndHandle(request, func(c indexRequest) (readIndexResponse, error) {
+			index, err := n.serveReadIndex(ctx, c.Index)
+			return readIndexResponse{index}, err
+		})
+	case methodTerm:
+		response, err = decodeAndHandle(request, func(c termRequest) (struct{}, error) { return struct{}{}, n.serveTerm(c) })
 	case methodRefresh:
 		response, err = decodeAndHandle(request, func(c refreshRequest) (struct{}, error) { return struct{}{}, n.serveRefresh(from, c) })
 	case methodRelease:
