@@ -31,6 +31,7 @@ func (n *node) loops() []loop {
 	return []loop{
 		// The HSM and the certificates.
 		{"probes and reconnects the HSM", immediately, func(ctx context.Context) { _ = n.hsm.Run(ctx) }}, // always nil
+		{"steps back during an HSM outage", immediately, n.watchHSMOutages},
 		{"deletes leftover join keys", immediately, n.hsm.WatchJoinKeys},
 		{"tests the keys that are stored in HSMs", atMinimumVersion, n.verifyHSMKeys},
 		{"takes part in master key rotations", atMinimumVersion, n.runMasterKeyRotation},
@@ -41,6 +42,7 @@ func (n *node) loops() []loop {
 
 		// This node and its host.
 		{"reports changes of the node's state", immediately, n.watchState},
+		{"holds requests until the node has a lease", immediately, n.holdRequests},
 		{"answers systemd's watchdog", immediately, func(ctx context.Context) {
 			n.systemd().RunWatchdog(ctx, func() { n.state() })
 		}},

@@ -87,6 +87,10 @@ type node struct {
 	resources      atomic.Pointer[resourceSample] // nil until the node serves
 	closers        []io.Closer
 
+	started  stopSignal  // ends the holding of requests
+	stopping atomic.Bool // see announceStop
+	stepBack stepBack
+
 	// These signals stop or interrupt the serve method.
 	sealing       stopSignal // stops requests while the seal is being stored
 	seal          stopSignal

@@ -72,6 +72,15 @@ func (n *node) serve(ctx context.Context, ready func(address string) error) erro
 		n.systemd().Stopping()
 	}
 
+	planned := failure == nil || errors.Is(failure, ErrUpgrade)
+	if planned && !n.shutdown.hasFired() { // in a cluster shutdown, no node is left to take the clients
+		n.announceStop(background)
+	}
+	if planned && n.seal.hasFired() {
+		failure = ErrSealed
+	}
+	n.started.fire()
+
 	timeout := n.cfg.ShutdownTimeout
 	if timeout == 0 {
 		timeout = config.DefaultShutdownTimeout
@@ -196,7 +205,7 @@ func (n *node) newAPIServer() (*server.Server, error) {
 		Health: n.health, HealthReport: n.healthReport, Ready: n.ready, Standby: n.cluster.Standby,
 		Sealing: n.sealing.done(), FillHint: n.fillHint, AuditStalled: n.audit.Stalled, DiskProblem: n.cluster.DiskProblem,
 		Stopped: n.stopped, Refuses: n.refusal, AwaitSettings: n.awaitSettings, Log: n.log.With("part", "api"),
-		TLS: tlsConfig, ProxyProtocol: proxyProtocol,
+		TLS: tlsConfig, ProxyProtocol: proxyProtocol, SteppedBack: n.stepBack.active.Load, Started: n.started.done(),
 		SignIn: signIn.SignIn, Rules: signIn.Rules, BaseURL: signIn.BaseURL, Passkeys: signIn.Passkeys,
 		SpoolDir: n.cfg.Dir().Path("spool"), ServiceURL: func() string { return n.config().ServiceURL() },
 		Vault: vaultConfig(c), KMIPAddress: n.kmipAddress, Limits: apiLimits(&c.Limits),

@@ -9,9 +9,9 @@ import (
 	"cryptoserve/engine/service/membership"
 )
 
-// This file defines when a node is serving: it has a role that serves, it holds a lease, and no component is an
-// obstacle. The readiness probe, systemd's status line, Vault's sys/health, the KMIP port and the closing of connections
-// use ready, and an obstacle makes the state "failed".
+// This file defines when a node is serving: it has a role that serves, it holds a lease, no component is an
+// obstacle, and it has not stepped back. The readiness probe, systemd's status line, Vault's sys/health, the KMIP port and
+// the closing of connections use ready, and an obstacle makes the state "failed".
 // The failure tolerance, rolling restarts and the choice of a leader use unfitReason, to which package cluster
 // adds the lease. Nothing here may wait for a disk.
 
@@ -98,29 +98,35 @@ func (n *node) ready() error {
 
 	leased := n.engine.Admission.HasLease()
 	found := n.obstacle()
-	starting := !n.settings.synced.Load() && n.replicatedSettings() != nil
 
 	switch {
 	case found != nil && (leased || !found.replicated):
 		return fault.New(fault.Unavailable, op, found.detail)
 	case !leased:
 		return fault.New(fault.StaleReplica, op, health.NoLease(n.cluster.DiskProblem()))
-	case starting:
+	case n.awaitsFirstSettings():
 		return fault.New(fault.Unavailable, op, settingsNotApplied)
 	case n.seeding.Load():
 		return fault.New(fault.Unavailable, op, "the development node is still being seeded")
+	case n.stepBack.active.Load():
+		return fault.New(fault.Unavailable, op, health.SteppedBack)
 	default:
 		return nil
 	}
 }
 
+// awaitsFirstSettings reports whether this process has yet to apply the cluster settings under a lease.
+func (n *node) awaitsFirstSettings() bool {
+	return !n.settings.synced.Load() && n.replicatedSettings() != nil
+}
+
 // unfitReason returns why the other nodes must not rely on this one, or "". That is an obstacle, or one that is about to
 // arise.
 func (n *node) unfitReason() string {
-	if n.upgrades.leaving.Load() {
+	if n.upgrades.leaving.Load() || n.stopping.Load() {
 		return membership.ReasonRestarting
 	}
-	if n.hsm.Status().Down { // even during the grace period
+	if n.hsm.Status().Down || n.stepBack.unfit.Load() { // even during the grace period
 		return briefHSMUnavailable
 	}
 	if found := n.obstacle(); found != nil {

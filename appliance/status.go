@@ -146,6 +146,7 @@ func (n *node) conditions() health.Conditions {
 	now := host.Now()
 	c := health.Conditions{
 		Current:      n.engine.Admission.HasLease(),
+		SteppedBack:  n.stepBack.active.Load(),
 		RejectedBy:   n.peers.RejectedBy(),
 		Notices:      n.notices(),
 		Backups:      n.engine.Backups.BackupProblem(),

@@ -42,9 +42,8 @@ var processID = sync.OnceValue(rand.Text)
 // process describes this process to the other members.
 func (n *node) process() *nodes.Process {
 	u := &n.upgrades
-	p := &nodes.Process{
-		ID: processID(), Ready: u.started.Load() && !u.leaving.Load() && n.ready() == nil, Scraped: n.scraped.Load(),
-	}
+	leaving := u.leaving.Load() || n.stopping.Load()
+	p := &nodes.Process{ID: processID(), Ready: u.started.Load() && !leaving && n.ready() == nil, Scraped: n.scraped.Load()}
 	n.resources.Load().describe(p, time.Now())
 	return p
 }

@@ -214,6 +214,7 @@ func (t *Token) runHealthCheck(ctx context.Context) {
 // down, unless the check may be queued behind other calls, which have their own deadlines.
 func (t *Token) awaitHealthCheck(ctx context.Context, done, changed <-chan struct{}) {
 	defer t.keygen.byPeer.Store(false)
+	defer t.stalled.Store(false)
 	for began := time.Now(); ; {
 		select {
 		case <-done:
@@ -235,7 +236,22 @@ func (t *Token) awaitHealthCheck(ctx context.Context, done, changed <-chan struc
 			return
 		}
 		t.noteBlocked()
+		t.stalled.Store(t.isSilentSince(began))
 	}
+}
+
+// Stalled reports whether the HSM has stopped responding, which shows long before a timeout marks it down. It does not
+// call the HSM.
+func (t *Token) Stalled() bool { return t.stalled.Load() }
+
+// isSilentSince reports whether a health check that began at the given time is overdue, and neither other calls nor a
+// key generation explain that.
+func (t *Token) isSilentSince(began time.Time) bool {
+	patience := max(t.healthTimeout/5, defaultWait)
+	if time.Since(began) < patience || t.BlockedWithin(patience) {
+		return false
+	}
+	return t.process == nil || !t.process.Busy(patience) && !t.process.Replied(patience)
 }
 
 // killHelper kills the PKCS#11 helper process, which makes all running calls fail. It does nothing if the module may be

@@ -92,6 +92,29 @@ func TestInvariant05ModuleIsKilledAgainAndAgain(t *testing.T) {
 	t.Logf("outages: %v", outages)
 }
 
+func TestSilentHSMIsStalledBeforeItIsDown(t *testing.T) {
+	testenv.Slow(t)
+	r := provisionedFixture(t)
+	r.load(t)
+	r.healthTimeout = 10 * time.Second
+	r.run(t)
+
+	awaitStalled := func(want bool) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); r.Stalled() != want; time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("got stalled %t and status %+v, want stalled %t", !want, r.Status(), want)
+			}
+		}
+	}
+
+	r.signal(t, syscall.SIGSTOP)
+	awaitStalled(true)
+
+	r.signal(t, syscall.SIGCONT)
+	awaitStalled(false)
+}
+
 func TestCallThatHangsFailsAndTheModuleIsReplaced(t *testing.T) {
 	testenv.Slow(t)
 	r := provisionedFixture(t)

@@ -37,6 +37,8 @@ type Token struct {
 	health atomic.Pointer[health]
 	keygen keygenState
 
+	stalled atomic.Bool // see Stalled
+
 	nextCheck atomic.Uint32 // selects the key generation that the next health check verifies
 
 	weakness atomic.Pointer[attributeProblem] // see Weakness

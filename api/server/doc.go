@@ -28,9 +28,9 @@
 //
 // # Shutdown
 //
-// Server.Shutdown first starts draining: /health/ready returns 503 and each response closes its connection. It then
-// stops accepting connections, gives idle connections a short grace period for a final request, and waits for in-flight
-// requests.
+// After Server.AnnounceShutdown, /health/ready returns 503 and each response closes its connection. Server.Shutdown
+// also stops accepting connections, gives idle connections a short grace period for a final request, and waits for
+// in-flight requests.
 //
 // Requests that net/http rejects itself, such as those with oversized headers, never reach a handler. They get a plain
 // text response and no audit record.

@@ -120,7 +120,7 @@ func (x *exchange) setCommonHeaders(header http.Header, id []string) {
 	id[0] = x.call.RequestID
 	header["X-Request-Id"] = id
 
-	if x.server.draining.Load() || x.server.hasPreviousTLS(x.r) {
+	if x.server.releasesAllClients() || x.server.hasPreviousTLS(x.r) {
 		header["Connection"] = connectionClose
 	}
 }

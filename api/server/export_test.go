@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"cryptoserve/api/server/bootstrap"
@@ -18,6 +19,12 @@ type RouteInfo struct {
 	GeneratesKey bool
 	LongRunning  bool
 }
+
+// MaxHeldRequests limits the requests that a starting server holds.
+const MaxHeldRequests = maxHeldRequests
+
+// HeldRequests returns the counter of those requests.
+func (s *Server) HeldRequests() *atomic.Int64 { return &s.heldRequests }
 
 // LingerFor sets how long the server keeps draining a rejected stream.
 func (l *Limits) LingerFor(d time.Duration) { l.linger = d }

@@ -18,17 +18,13 @@ func (s *Server) live(x *exchange) error { return x.respond(wire.Health{Status: 
 
 // ready reports whether the node can serve requests.
 func (s *Server) ready(x *exchange) error {
-	err := s.config.Ready()
-	if err == nil && !s.draining.Load() {
+	err := s.readiness()
+	if err == nil {
 		return x.respond(wire.Health{Status: "ok"})
 	}
 	resp := wire.Health{Status: "unavailable"}
-	var why *fault.Error
-	switch {
-	case errors.As(err, &why):
+	if why, ok := errors.AsType[*fault.Error](err); ok {
 		resp.Reason = why.Detail
-	case err == nil:
-		resp.Reason = "the node is shutting down"
 	}
 	x.status = http.StatusServiceUnavailable
 	x.w.Header()["Retry-After"] = problem.DefaultRetryAfter

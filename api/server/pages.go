@@ -15,6 +15,7 @@ const PagesPath = conn.PagesPath
 // serveHTTP dispatches a request to the console, the public audit log files, the Vault-compatible API or the route
 // table.
 func (s *Server) serveHTTP(w http.ResponseWriter, q *http.Request) {
+	s.awaitStart(q)
 	q = s.withCurrentSettings(q)
 	if s.pages != nil && conn.IsPage(q) {
 		s.servePage(w, q)
@@ -55,7 +56,7 @@ func (s *Server) servePage(w http.ResponseWriter, q *http.Request) {
 		q.Host = host
 	}
 
-	if s.config.Ready() != nil { // see releasesClient
+	if s.readiness() != nil { // see releasesClient
 		w.Header()["Connection"] = connectionClose
 	}
 	s.pages.ServeHTTP(w, q)

@@ -127,6 +127,11 @@ type Config struct {
 	// Ready returns nil if the node can serve requests, or the reason that it cannot. It must be fast and make no
 	// remote calls.
 	Ready func() error
+	// SteppedBack reports whether the node still serves, but wants its clients to use other nodes. It is called for
+	// every response, so it must be fast. It may be nil.
+	SteppedBack func() bool
+	// Started is closed when a starting node stops holding HTTP requests, which must be within seconds. It may be nil.
+	Started <-chan struct{}
 	// Standby reports whether the node is a standby, which serves only the routes that are not audited, such as the
 	// health probes. It is called for every request, so it must be fast. It may be nil.
 	Standby func() bool
@@ -230,6 +235,9 @@ type Server struct {
 	rejectionLog rate.Sometimes // limits logging of transient failures
 	slowLog      rate.Sometimes // limits logging of slow requests
 
+	heldRequests atomic.Int64 // see awaitStart
+
+	leaving   atomic.Bool // see AnnounceShutdown
 	draining  atomic.Bool
 	openConns atomic.Int64  // number of open connections
 	drained   chan struct{} // signaled when the last connection closes while draining
@@ -393,6 +401,7 @@ func (s *Server) Serve(l net.Listener) error {
 // Shutdown stops the server gracefully, finishing every request that it has received. If ctx is done first, it aborts
 // the remaining requests and returns ctx's error. A second call returns an error.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.AnnounceShutdown()
 	if !s.stopAccepting() {
 		return http.ErrServerClosed
 	}

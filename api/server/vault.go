@@ -71,7 +71,7 @@ func newVaultRoute(l Limits, a *vaultAPI, v *vault.Route) route {
 
 func (s *Server) vaultStatus() vault.Status {
 	return vault.Status{
-		Initialized: true, Sealed: s.config.Ready() != nil || s.draining.Load(),
+		Initialized: true, Sealed: s.readiness() != nil,
 		Standby: s.isStandby(), Cluster: s.config.State().Cluster,
 	}
 }

@@ -49,6 +49,8 @@ type Conditions struct {
 	Notices    []nodes.Notice
 	Backups    *nodes.Problem
 
+	SteppedBack bool // the node leaves its clients to peers that have their HSM
+
 	Superseded   *nodes.Problem // a promotion has stopped the node
 	OldProtocol  *nodes.Problem // the cluster is below the minimum protocol version
 	SplitBrain   *nodes.Problem
@@ -78,6 +80,9 @@ func Evaluate(
 		return r
 	}
 	r.addHSM(token, grace, now)
+	if c.SteppedBack {
+		r.addSteppedBack(token)
+	}
 	r.addAudit(records)
 	diverged := raft.Digests.DivergedAt != 0
 	switch {
@@ -262,3 +267,16 @@ func nonVoterNextStep(status cluster.Status, socket string) string {
 }
 
 func auditFull(s audit.Status) bool { return s.SpareMissing && s.BytesLeft < minAuditFreeBytes }
+
+// SteppedBack describes a node that fails readiness because of its HSM, although it may still use cached keys.
+const SteppedBack = "The node is not ready until its HSM responds reliably, so that clients use the other nodes."
+
+// addSteppedBack must directly follow addHSM, whose reason it extends.
+func (r *Report) addSteppedBack(token hsm.Status) {
+	if token.Down {
+		r.Reasons[len(r.Reasons)-1].Detail += " " + SteppedBack
+		return
+	}
+	r.add(wire.StateDegraded, fault.HSMUnavailable, SteppedBack,
+		"The node resumes automatically. If this recurs, check the connection to the HSM and the HSM's own log.")
+}

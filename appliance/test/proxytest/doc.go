@@ -1,3 +1,3 @@
-// Package proxytest runs the manual's HAProxy and nginx configurations in front of a node. Run it with
+// Package proxytest runs the manual's HAProxy and nginx configurations in front of nodes. Run it with
 // `make test-enterprise`.
 package proxytest

@@ -87,12 +87,27 @@ func (p *process) awaitLog(t *testing.T, text string, count int) {
 
 func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
 
-// newSite provisions a node and issues its certificate through an intermediate CA. It leaves the node stopped.
+// newSite provisions a node, and leaves it stopped.
 func newSite(t *testing.T) *site {
+	t.Helper()
+	s := newUnprovisionedSite(t)
+	dev := s.startDev(t)
+	dev.awaitLog(t, "ready https://", 1)
+	must(t, dev.Stop(syscall.SIGTERM))
+	return s
+}
+
+func (s *site) startDev(t *testing.T, flags ...string) *process {
+	t.Helper()
+	return start(t, nil, s.daemon, append([]string{"dev", "--dir", s.path("node"), "--listen", s.address}, flags...)...)
+}
+
+// newUnprovisionedSite issues a node's certificate through an intermediate CA.
+func newUnprovisionedSite(t *testing.T) *site {
 	t.Helper()
 	s := &site{dir: t.TempDir(), address: programs.FreeAddress(t), corporate: x509.NewCertPool()}
 	var err error
-	s.daemon, err = programs.Build(s.dir, programs.Daemon)
+	s.daemon, err = programs.Build(s.dir, programs.Daemon, programs.InstalledTiming)
 	must(t, err)
 	issue := exec.Command("sh", "-ec", `umask 077
 issue() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "$@"; }
@@ -107,9 +122,6 @@ cat chain.pem node.key >keys.pem`)
 		t.Fatalf("%v\n%s", err, out)
 	}
 	s.corporate.AppendCertsFromPEM([]byte(read(t, s.path("company-ca.pem"))))
-	dev := start(t, nil, s.daemon, "dev", "--dir", s.path("node"), "--listen", s.address)
-	dev.awaitLog(t, "ready https://", 1)
-	must(t, dev.Stop(syscall.SIGTERM))
 	return s
 }
 
@@ -120,7 +132,7 @@ func (s *site) config(t *testing.T, settings string) []byte {
 	inside := false
 	for line := range strings.Lines(read(t, s.path("node/config.yaml"))) {
 		if !strings.HasPrefix(line, " ") {
-			inside = strings.HasPrefix(line, "hsm:") || strings.HasPrefix(line, "data_dir:")
+			inside = strings.HasPrefix(line, "hsm:") || strings.HasPrefix(line, "data_dir:") || strings.HasPrefix(line, "cluster:")
 		}
 		if inside {
 			hsm.WriteString(line)

@@ -29,8 +29,9 @@ func example(t *testing.T, heading string) string {
 	return found[1]
 }
 
-// startProxy runs an example from the manual, with its addresses and paths replaced.
-func (s *site) startProxy(t *testing.T, heading string) (_ *process, address string) {
+// startProxy runs an example from the manual, with its addresses and paths replaced. Its three servers are the
+// given nodes, which repeat if there are fewer.
+func (s *site) startProxy(t *testing.T, heading string, nodes ...string) (_ *process, address string) {
 	t.Helper()
 	address, dir := programs.FreeAddress(t), t.TempDir()
 	var temporary strings.Builder
@@ -44,7 +45,9 @@ func (s *site) startProxy(t *testing.T, heading string) (_ *process, address str
 		"backend nodes\n  option", "backend nodes\n  option log-health-checks\n  option",
 	).Replace(example(t, heading))
 	file := filepath.Join(dir, "proxy.conf")
-	config = regexp.MustCompile(`node-\d\.example\.com:8443`).ReplaceAllString(config, s.address)
+	for i := range 3 {
+		config = strings.ReplaceAll(config, fmt.Sprintf("node-%d.example.com:8443", i+1), nodes[i%len(nodes)])
+	}
 	must(t, os.WriteFile(file, []byte(config), 0o600))
 	if strings.HasPrefix(heading, "nginx") {
 		return start(t, nil, "nginx", "-c", file, "-e", "stderr", "-g",
@@ -66,7 +69,7 @@ func (f forging) RoundTrip(r *http.Request) (*http.Response, error) {
 // address and trusts only the cluster CA.
 func (s *site) api(t *testing.T, transport http.RoundTripper, tokenFile string) *client.Client {
 	t.Helper()
-	config := client.Config{Server: "https://" + publicName, Transport: transport}
+	config := client.Config{Server: "https://" + publicName, Transport: transport, Retry: client.Retry{Attempts: 1}}
 	if transport == nil {
 		config = client.Config{Server: "https://" + s.address, CA: []byte(read(t, s.path("node/ca.pem")))}
 	}
@@ -91,7 +94,7 @@ func TestLoadBalancers(t *testing.T) {
 	} {
 		t.Run(tt.heading, func(t *testing.T) {
 			s.reload(t, tt.settings)
-			proxy, address := s.startProxy(t, tt.heading)
+			proxy, address := s.startProxy(t, tt.heading, s.address)
 			if strings.HasPrefix(tt.heading, "HAProxy") {
 				proxy.awaitLog(t, "Layer7 check passed", 1)
 			}
@@ -119,7 +122,7 @@ func TestLoadBalancers(t *testing.T) {
 		_, err := owner.Seal(t.Context(), wire.SealRequest{})
 		must(t, err)
 		s.node.awaitLog(t, "node is sealed", 1)
-		proxy, address := s.startProxy(t, "nginx passthrough")
+		proxy, address := s.startProxy(t, "nginx passthrough", s.address)
 		transport := s.client(address, "127.0.0.20")
 		transport.TLSClientConfig.MaxVersion = tls.VersionTLS12
 		proxy.await(t, "the unlisted proxy to be logged", func() bool {

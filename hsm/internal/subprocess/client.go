@@ -181,6 +181,18 @@ func (c *Client) Working(d time.Duration) bool {
 	return len(p.calls) > 1 || time.Since(p.lastReply) < d
 }
 
+// Replied reports whether the module has replied within the last d.
+func (c *Client) Replied(d time.Duration) bool {
+	p := c.process.Load()
+	if p == nil {
+		return false
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.lastReply) < d
+}
+
 // PID returns the helper's process ID, or zero if it is not running.
 func (c *Client) PID() int {
 	if p := c.process.Load(); p != nil {
