@@ -26,6 +26,7 @@ type voterClock struct {
 	id   string
 	skew time.Duration
 	err  error
+	slow bool // see writeTimes.slow
 }
 
 // offset returns the skew, or its extreme if a certificate was rejected. Such a voter is the last choice for a successor,
@@ -57,7 +58,7 @@ func (n *Node) leaderClockLoop() {
 		}
 
 		n.cfg.raftLog().Error("most voters disagree with this node's clock or reject its certificate; transferring leadership")
-		n.tryTransfer(ctx, successor)
+		n.tryTransfer(ctx, successor, leadershipTransferTimeout)
 		n.sleep(ctx, clockTransferPause)
 	})
 }
@@ -69,6 +70,7 @@ func (n *Node) voterClocks(ctx context.Context) []voterClock {
 
 	voters := voterIDs(n.servers())
 	clocks := make([]voterClock, len(voters))
+	writes := n.writeTimes()
 
 	var wait sync.WaitGroup
 	for i, id := range voters {
@@ -79,7 +81,7 @@ func (n *Node) voterClocks(ctx context.Context) []voterClock {
 
 		wait.Go(func() {
 			skew, err := n.net.MeasureSkew(ctx, id, address)
-			clocks[i] = voterClock{id: id, skew: skew, err: err}
+			clocks[i] = voterClock{id: id, skew: skew, err: err, slow: writes.slow(id)}
 		})
 	}
 	wait.Wait()
@@ -88,7 +90,8 @@ func (n *Node) voterClocks(ctx context.Context) []voterClock {
 }
 
 // clockOutvoted reports whether a majority of the clocks are ahead of this node's, or a majority are behind, and returns
-// the nearest voter of that majority. If all clocks differ, leadership therefore moves toward the median and stays there.
+// the nearest voter of that majority that is not slow. If all clocks differ, leadership therefore moves toward the median
+// and stays there.
 func clockOutvoted(clocks []voterClock) (successor string, outvoted bool) {
 	var ahead, behind []voterClock
 	for _, c := range clocks {
@@ -102,8 +105,10 @@ func clockOutvoted(clocks []voterClock) (successor string, outvoted bool) {
 
 	byDistance := func(a, b voterClock) int { return cmp.Compare(a.offset().Abs(), b.offset().Abs()) }
 	for _, side := range [][]voterClock{ahead, behind} {
-		if len(side) > len(clocks)/2 {
-			return slices.MinFunc(side, byDistance).id, true
+		majority := len(side) > len(clocks)/2
+		candidates := slices.DeleteFunc(side, func(c voterClock) bool { return c.slow })
+		if majority && len(candidates) > 0 {
+			return slices.MinFunc(candidates, byDistance).id, true
 		}
 	}
 	return "", false

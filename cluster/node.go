@@ -202,6 +202,7 @@ func open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.loops.Go(n.compareLoop)
 	n.loops.Go(n.leaderClockLoop)
 	n.loops.Go(n.unfitLeaderLoop)
+	n.loops.Go(n.slowLeaderLoop)
 	return n, nil
 }
 

@@ -17,10 +17,13 @@ type followerProgress struct {
 	mu         sync.Mutex
 	acceptedAt map[string]time.Time
 	draining   map[string]int // the remaining drainRounds
+	lastWrites map[string][2]time.Duration
 }
 
 func newFollowerProgress() *followerProgress {
-	return &followerProgress{acceptedAt: map[string]time.Time{}, draining: map[string]int{}}
+	return &followerProgress{
+		acceptedAt: map[string]time.Time{}, draining: map[string]int{}, lastWrites: map[string][2]time.Duration{},
+	}
 }
 
 // accepted records that a follower accepted an AppendEntries request other than a heartbeat. A round ends with a
@@ -33,6 +36,24 @@ func (p *followerProgress) accepted(follower string, endsRound bool) {
 	if endsRound && p.draining[follower] > 0 {
 		p.draining[follower]--
 	}
+}
+
+// stored records how long a follower took to accept a request with entries.
+func (p *followerProgress) stored(follower string, took time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.lastWrites[follower] = [2]time.Duration{p.lastWrites[follower][1], took}
+}
+
+// writeTime returns the longer of a follower's last two writes, or the time since it last accepted a request if that is
+// longer. Even an idle leader sends a request every commitTimeout.
+func (p *followerProgress) writeTime(follower string) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	last := p.lastWrites[follower]
+	return max(last[0], last[1], time.Since(p.acceptedAt[follower]))
 }
 
 func (p *followerProgress) transferFailed(follower string) {

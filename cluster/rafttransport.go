@@ -35,7 +35,7 @@ type raftTransport struct {
 	progress *followerProgress
 	*rpcFilter
 	// extend, if not nil, may add entries to a request before it is sent.
-	extend func(raft.ServerID, *raft.AppendEntriesRequest)
+	extend func(*raft.AppendEntriesRequest)
 	// mayShareSnapshot, if not nil, returns an error if no snapshot may be sent.
 	mayShareSnapshot func() error
 	// stalled, if not nil, mutes the transport for as long as it returns true.
@@ -84,7 +84,7 @@ func (t raftTransport) AppendEntries(
 
 	offered := len(q.Entries)
 	if t.extend != nil {
-		t.extend(id, q)
+		t.extend(q)
 	}
 	trimBatch(q)
 
@@ -96,10 +96,15 @@ func (t raftTransport) AppendEntries(
 		}
 	}
 
-	if a.Success {
-		endsRound := offered < raftBatch && len(q.Entries) == offered
-		t.progress.accepted(string(id), endsRound)
+	if !a.Success {
+		return nil
 	}
+
+	if len(q.Entries) > 0 {
+		t.progress.stored(string(id), time.Since(began))
+	}
+	endsRound := offered < raftBatch && len(q.Entries) == offered
+	t.progress.accepted(string(id), endsRound)
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -17,6 +18,8 @@ type rpcFilter struct {
 	lastPosition func() rollback.Position // end of this node's log
 	// compactedAt is Node.compactedAt.
 	compactedAt func(index uint64) (rollback.Position, bool)
+	// abstaining is set while this node casts no vote in a leadership transfer; see slowLeaderLoop.
+	abstaining atomic.Bool
 
 	accepted chan raft.RPC
 	done     chan struct{}
@@ -77,6 +80,9 @@ func (s *rpcFilter) intercept(command any) (result any, err error) {
 			return &raft.InstallSnapshotResponse{RPCHeader: q.RPCHeader, Term: newest}, nil
 		}
 	case *raft.RequestVoteRequest:
+		if q.LeadershipTransfer && s.abstaining.Load() {
+			return &raft.RequestVoteResponse{RPCHeader: q.RPCHeader}, nil
+		}
 		if ok, newest := s.guard.MayElect(q.Term, rollback.Position{Term: q.LastLogTerm, Index: q.LastLogIndex}, s.lastPosition()); !ok {
 			return &raft.RequestVoteResponse{RPCHeader: q.RPCHeader, Term: newest}, nil
 		}

@@ -19,11 +19,11 @@ const (
 	// standbyStatusLifetime is how long the result of a poll is used. It covers two polls that time out.
 	standbyStatusLifetime = 3 * rpcTimeout
 
-	// raftBatch is the number of entries that Raft sends in one request. A request to a standby is extended to at most
-	// standbyBatch entries, while it has fewer than standbyBatchBytes.
-	raftBatch         = 64
-	standbyBatch      = 2048
-	standbyBatchBytes = 512 << 10
+	// raftBatch is the number of entries that Raft sends in one request. A full request is extended to at most
+	// extendedBatch entries, while it has fewer than extendedBatchBytes.
+	raftBatch          = 64
+	extendedBatch      = 2048
+	extendedBatchBytes = 512 << 10
 )
 
 // Standby reports whether this node is a standby: a permanent non-voter that holds no lease.
@@ -87,18 +87,18 @@ func (n *Node) checkSoleVoter() error {
 	return nil
 }
 
-// extendBatch adds the following log entries to a full request for a standby. Raft sends one request per round trip,
-// which would limit a standby that is 50 ms away to 1280 entries per second. Raising Raft's own limit would also enlarge
-// batches of large entries. Raft continues after the last entry of the extended request.
-func (n *Node) extendBatch(to raft.ServerID, q *raft.AppendEntriesRequest) {
-	if len(q.Entries) < raftBatch || !n.isStandby(string(to)) {
+// extendBatch adds the following log entries to a full request. Raft sends one request per round trip, which would limit
+// a standby that is 50 ms away to 1280 entries per second, and a voter with 1 s syncs to 64. Raising Raft's own limit would
+// also enlarge batches of large entries. Raft continues after the last entry of the extended request.
+func (n *Node) extendBatch(q *raft.AppendEntriesRequest) {
+	if len(q.Entries) < raftBatch {
 		return
 	}
 	size := 0
 	for _, l := range q.Entries {
 		size += len(l.Data)
 	}
-	for size < standbyBatchBytes && len(q.Entries) < standbyBatch {
+	for size < extendedBatchBytes && len(q.Entries) < extendedBatch {
 		// A new leader may rewrite this node's log at any time. Only an entry of the same term is certain to be the
 		// successor of the previous one.
 		last, next := q.Entries[len(q.Entries)-1], new(raft.Log)

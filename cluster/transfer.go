@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -23,7 +22,7 @@ const (
 )
 
 var errNoSuccessor = fault.New(fault.LedgerUnavailable, opTransfer, "leadership transfer failed because the successor "+
-	"does not accept entries; check its disk and network, and retry")
+	"does not accept entries, or is much slower than the other voters; check its disk and network, and retry")
 
 // TransferLeadership transfers leadership to the voter with the given ID. If the ID is empty, it prefers a voter that
 // can serve.
@@ -137,8 +136,9 @@ func (n *Node) resign(ctx context.Context) error {
 
 // successor is a voter that could take over leadership. The zero value means that there is none.
 type successor struct {
-	id     string
-	serves bool
+	id          string
+	clockAgrees bool // otherwise it would transfer leadership back; see leaderClockLoop
+	serves      bool
 }
 
 // chooseSuccessor returns the first other voter that proves able to serve, or else one that at least accepts entries.
@@ -161,7 +161,9 @@ func (n *Node) chooseSuccessor(ctx context.Context) successor {
 		if candidate.serves {
 			return candidate
 		}
-		fallback = cmp.Or(fallback, candidate)
+		if fallback.id == "" || candidate.clockAgrees {
+			fallback = candidate
+		}
 	}
 	return fallback
 }
@@ -171,20 +173,20 @@ func (n *Node) examineSuccessor(ctx context.Context, id string) successor {
 		return successor{}
 	}
 
-	// A voter with a wrong clock would transfer leadership back; see leaderClockLoop.
 	status := n.statusOf(ctx, id)
 	skew := time.Duration(status.Skew) * time.Millisecond
-	return successor{id: id, serves: status.Healthy && skew.Abs() <= maxLeaderSkew}
+	clockAgrees := status.Reachable && skew.Abs() <= maxLeaderSkew
+	return successor{id: id, clockAgrees: clockAgrees, serves: status.Healthy && clockAgrees}
 }
 
-// awaitReplication reports whether a follower accepts this leader's next request. Raft rejects all writes during a
-// transfer, so it must not start one that cannot succeed.
+// awaitReplication reports whether a follower accepts this leader's next request, and is not slow. Raft rejects all writes
+// during a transfer, so it must not start one that cannot succeed or that the successor would reverse.
 func (n *Node) awaitReplication(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()
 
 	began := time.Now()
-	for !n.trans.progress.eligible(id, began) {
+	for !n.trans.progress.eligible(id, began) || n.writeTimes().slow(id) {
 		if !n.isLeader() || !n.sleep(ctx, pollInterval) {
 			return false
 		}
@@ -216,13 +218,13 @@ func (n *Node) unfitLeaderLoop() {
 		}
 
 		n.cfg.raftLog().Warn("this node cannot serve; transferring leadership", "reason", n.unfitReason())
-		n.tryTransfer(ctx, next.id)
+		n.tryTransfer(ctx, next.id, leadershipTransferTimeout)
 	})
 }
 
 // tryTransfer transfers leadership and logs a failure.
-func (n *Node) tryTransfer(ctx context.Context, to string) {
-	ctx, cancel := context.WithTimeout(ctx, leadershipTransferTimeout)
+func (n *Node) tryTransfer(ctx context.Context, to string, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	if err := n.transferLeadership(ctx, to); err != nil {

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -33,11 +34,24 @@ type watchdog struct {
 	// rejections counts the tick intervals in which Raft rejected entries for a transfer although none was in progress.
 	rejections  int
 	lastCounted time.Time
+
+	released atomic.Pointer[chan struct{}] // closed when the latest holdEntries ends
 }
 
-// watch starts timing the commit of one log entry. The caller must call the returned function with the result of the
-// commit.
+// holdEntries makes watch block until release is called. Calls must not overlap.
+func (w *watchdog) holdEntries() (release func()) {
+	released := make(chan struct{})
+	w.released.Store(&released)
+	return func() { close(released) }
+}
+
+// watch starts timing the commit of one log entry, once entries are no longer held. The caller must call the returned
+// function with the result of the commit.
 func (w *watchdog) watch() (stop func(err error)) {
+	if released := w.released.Load(); released != nil {
+		<-*released
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 

@@ -6,8 +6,14 @@ import (
 	"time"
 )
 
-// latencyInterval is how long a slow write is remembered at least.
-const latencyInterval = 10 * time.Second
+const (
+	// latencyInterval is how long a slow write is remembered at least.
+	latencyInterval = 10 * time.Second
+	// persistence is the total duration of the writes that PersistentLatency considers.
+	persistence = 3 * time.Second
+	// recentWrites is the number of synced writes whose duration is kept.
+	recentWrites = 16
+)
 
 // Latency describes the writes for which Raft or the state machine waits.
 type Latency struct {
@@ -22,11 +28,15 @@ type Latency struct {
 // Latency returns the disk's recent latency. It never waits for the disk.
 func (s *Store) Latency() Latency { return s.writes.latency() }
 
+// PersistentLatency returns the shortest of the latest writes that took three seconds in total, and of at least two.
+// Neither a single pause nor a short burst raises it. It never waits for the disk.
+func (s *Store) PersistentLatency() time.Duration { return s.writes.persistent() }
+
 // writeTimer measures writes. It is safe for concurrent use, and a nil pointer measures nothing.
 type writeTimer struct {
 	mu      sync.Mutex
-	pending []time.Time // start times, oldest first
-	lastTwo [2]time.Duration
+	pending []time.Time                 // start times, oldest first
+	recent  [recentWrites]time.Duration // synced writes, newest first
 
 	intervalStart     time.Time
 	current, previous time.Duration // the longest write of this interval and of the one before
@@ -68,7 +78,8 @@ func (w *writeTimer) finishSynced(began time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	w.lastTwo = [2]time.Duration{w.lastTwo[1], time.Since(began)}
+	copy(w.recent[1:], w.recent[:])
+	w.recent[0] = time.Since(began)
 }
 
 func (w *writeTimer) latency() Latency {
@@ -84,8 +95,35 @@ func (w *writeTimer) latency() Latency {
 	return Latency{
 		Pending:   pending,
 		Slowest:   max(pending, w.current, w.previous),
-		Sustained: min(w.lastTwo[0], w.lastTwo[1]),
+		Sustained: min(w.recent[0], w.recent[1]),
 	}
+}
+
+func (w *writeTimer) persistent() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	completed := shortestPersisting(w.recent[:])
+	if len(w.pending) == 0 {
+		return completed
+	}
+
+	// A write in progress takes at least as long as it has so far.
+	withPending := append([]time.Duration{time.Since(w.pending[0])}, w.recent[:]...)
+	return max(completed, shortestPersisting(withPending))
+}
+
+// shortestPersisting implements PersistentLatency for writes that are listed newest first.
+func shortestPersisting(writes []time.Duration) time.Duration {
+	shortest, total := writes[0], writes[0]
+	for _, took := range writes[1:] {
+		shortest = min(shortest, took)
+		total += took
+		if total >= persistence {
+			break
+		}
+	}
+	return shortest
 }
 
 // rotate starts a new interval if the current one is over. w.mu must be held.

@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// slowWrite is the shortest write that can make a voter slow. A faster disk fails no request.
+	slowWrite = 250 * time.Millisecond
+	// slowFactor is how many times longer than a quorum's writes those of a slow voter take.
+	slowFactor = 4
+
+	// slowTransferTimeout allows for two writes that Raft may complete before it starts the transfer.
+	slowTransferTimeout = 2*stallTimeout + leadershipTransferTimeout
+)
+
+// writeTimes holds how long each voter takes to store entries, by ID.
+type writeTimes map[string]time.Duration
+
+// slow reports whether a voter is much slower than a quorum of the others. Without such a quorum, every commit waits for
+// a slow disk, whichever node is the leader.
+func (w writeTimes) slow(id string) bool {
+	if w[id] < slowWrite {
+		return false
+	}
+
+	ascending := slices.Sorted(maps.Values(w))
+	quorumWrite := ascending[len(ascending)/2]
+	return w[id]/slowFactor >= quorumWrite
+}
+
+// writeTimes returns the voters' write times as this leader observes them. It takes the best of its own recent writes and
+// the worst of each follower's, so that leadership stays in case of doubt. A follower's time includes the network, and any
+// delay on this host.
+func (n *Node) writeTimes() writeTimes {
+	times := writeTimes{}
+	for _, id := range voterIDs(n.servers()) {
+		if id == n.cfg.NodeID {
+			times[id] = n.storage.PersistentLatency()
+		} else {
+			times[id] = n.trans.progress.writeTime(id)
+		}
+	}
+	return times
+}
+
+// slowLeaderLoop transfers leadership from a slow voter. Raft stores each entry on the leader before it replicates it, and
+// reports no commit during a write, so a slow leader delays every node.
+func (n *Node) slowLeaderLoop() {
+	slowLeader := func() bool {
+		return n.isLeader() && !n.stalled() && n.writeTimes().slow(n.cfg.NodeID)
+	}
+
+	n.every(n.ctx, reconcileInterval, func(ctx context.Context) {
+		if !slowLeader() {
+			return
+		}
+
+		// The successor need not be healthy, because this leader may be what delays its lease.
+		next := n.chooseSuccessor(ctx)
+		if !next.clockAgrees || !slowLeader() {
+			return
+		}
+
+		n.cfg.raftLog().Warn("this node's data disk is much slower than those of the other voters; transferring leadership",
+			"write", n.storage.PersistentLatency().Round(time.Millisecond).String())
+
+		// A quorum can elect the successor without this node, whose lease might not outlast the syncs of a vote.
+		n.trans.abstaining.Store(true)
+		defer n.trans.abstaining.Store(false)
+
+		n.transferAheadOfEntries(ctx, next.id)
+		n.sleep(ctx, electionTimeout) // the vote request may arrive after this node has stepped down
+	})
+}
+
+// transferAheadOfEntries holds new entries back during a transfer. Raft chooses at random between waiting entries and a
+// waiting transfer, and each batch of entries costs another slow write.
+func (n *Node) transferAheadOfEntries(ctx context.Context, to string) {
+	release := n.watchdog.holdEntries()
+	defer release()
+
+	n.tryTransfer(ctx, to, slowTransferTimeout)
+}
