@@ -298,11 +298,15 @@ func TestInvariant24DelayedTransfer(t *testing.T) {
 
 		// The successor keeps accepting entries, but needs many requests to catch up.
 		g.of(successor).syncTime.Store(int64(time.Second))
+		large := []fence.Refresh{{Node: strings.Repeat("x", extendedBatchBytes/raftBatch)}}
 		for range 20 * raftBatch {
-			if err := leader.Barrier(t.Context()); err != nil {
+			if err := leader.tick(t.Context(), large); err != nil {
 				t.Fatal(err)
 			}
 		}
+
+		// Otherwise the successor would count as slow, and no transfer would start.
+		g.of(g.other(leader, successor)).syncTime.Store(int64(600 * time.Millisecond))
 
 		for range 4 {
 			if err := leader.TransferLeadership(t.Context(), successor.cfg.NodeID); err == nil {

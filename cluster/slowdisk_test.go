@@ -93,6 +93,7 @@ func TestSlowLeaderTransfersLeadership(t *testing.T) {
 				}
 
 				g.requireLeases(20*time.Second, excused...)
+				g.awaitVoters(3)
 				g.requireTerm(term + 1)
 				mustPropose(t, g.other(slow), statetest.LeaseOne)
 			})
