@@ -4,9 +4,14 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"cryptoserve/cluster/rollback"
 	"cryptoserve/cluster/state/statetest"
 )
 
@@ -157,4 +162,40 @@ func TestLeadershipDoesNotFlap(t *testing.T) {
 			g.requireTerm(term)
 		}
 	})
+}
+
+func TestHeldEntriesWaitForTheRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w watchdog
+		var submitted atomic.Bool
+
+		release := w.holdEntries()
+		go func() {
+			w.watch()(nil)
+			submitted.Store(true)
+		}()
+
+		synctest.Wait()
+		if submitted.Load() {
+			t.Error("an entry was submitted while entries were held")
+		}
+
+		release()
+		synctest.Wait()
+		if !submitted.Load() {
+			t.Error("the entry is still held")
+		}
+	})
+}
+
+func TestAbstainingNodeStillVotesInElections(t *testing.T) {
+	filter := rpcFilter{guard: new(rollback.Guard), lastPosition: func() rollback.Position { return rollback.Position{} }}
+	filter.abstaining.Store(true)
+
+	for _, transfer := range []bool{true, false} {
+		response, err := filter.intercept(&raft.RequestVoteRequest{Term: 2, LeadershipTransfer: transfer})
+		if intercepted := response != nil; intercepted != transfer || err != nil {
+			t.Errorf("transfer %v: got the response %v and the error %v", transfer, response, err)
+		}
+	}
 }

@@ -115,7 +115,9 @@ func (w *writeTimer) persistent() time.Duration {
 
 // shortestPersisting implements PersistentLatency for writes that are listed newest first.
 func shortestPersisting(writes []time.Duration) time.Duration {
-	shortest, total := writes[0], writes[0]
+	shortest := writes[0]
+	total := writes[0]
+
 	for _, took := range writes[1:] {
 		shortest = min(shortest, took)
 		total += took
