@@ -147,7 +147,7 @@ func TestLeadershipDoesNotFlap(t *testing.T) {
 			sync, duration time.Duration
 		}{
 			{"one sync", []*Node{leader}, 3500 * time.Millisecond, time.Second},
-			{"a burst", []*Node{leader}, 500 * time.Millisecond, 2 * time.Second},
+			{"a burst", []*Node{leader}, 500 * time.Millisecond, 1400 * time.Millisecond},
 			{"two disks", []*Node{leader, follower}, time.Second, 8 * time.Second},
 			{"all disks", []*Node{leader, follower, g.other(leader, follower)}, 600 * time.Millisecond, 8 * time.Second},
 		} {

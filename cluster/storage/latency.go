@@ -9,8 +9,9 @@ import (
 const (
 	// latencyInterval is how long a slow write is remembered at least.
 	latencyInterval = 10 * time.Second
-	// persistence is the total duration of the writes that PersistentLatency considers.
-	persistence = 3 * time.Second
+	// persistence is the total duration of the writes that PersistentLatency considers. It lets a leader with 1.8 s syncs
+	// decide during its second write, which its lease requires.
+	persistence = 2500 * time.Millisecond
 	// recentWrites is the number of synced writes whose duration is kept.
 	recentWrites = 16
 )
@@ -28,7 +29,7 @@ type Latency struct {
 // Latency returns the disk's recent latency. It never waits for the disk.
 func (s *Store) Latency() Latency { return s.writes.latency() }
 
-// PersistentLatency returns the shortest of the latest writes that took three seconds in total, and of at least two.
+// PersistentLatency returns the shortest of the latest writes that took 2.5 s in total, and of at least two.
 // Neither a single pause nor a short burst raises it. It never waits for the disk.
 func (s *Store) PersistentLatency() time.Duration { return s.writes.persistent() }
 
