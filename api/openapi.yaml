@@ -32,7 +32,9 @@ info:
     A write that revokes access (revoke, disable, suspend, compromise, destroy, delete, or a change to roles, grants,
     settings or policies) returns only after every node has stopped honoring the old permission. In a multi-node
     cluster, the `Fence-Microseconds` header reports how long that took. A node that has lost quorum rejects requests
-    with `stale-replica`. Use `planAct` to preview a destructive operation.
+    with `stale-replica`. Use `planAct` to preview a destructive operation. A repeated revocation waits too, even if it
+    changes nothing or fails. Before you conclude from a read that there is nothing to revoke, send
+    `GET /api/v1/session` with the header `Await-Revocations: 1`, which waits in the same way.
 
     If an authenticated request or a login has the header `Cluster-Discovery`, the response lists the base URLs of the
     service name, the nodes and the standbys in `Cluster-Servers`, and that of the service name in `Cluster-Service`.

@@ -3,6 +3,7 @@ package appliance
 import (
 	"context"
 	"io"
+	"time"
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
@@ -62,6 +63,10 @@ func (a clusterAdapter) Lease() int64 { return a.cluster.Lease() }
 func (a clusterAdapter) Expired(lease int64) bool { return a.cluster.Expired(lease) }
 
 func (a clusterAdapter) Barrier(ctx context.Context) error { return a.cluster.Barrier(ctx) }
+
+func (a clusterAdapter) AwaitRevocations(ctx context.Context) (time.Duration, error) {
+	return a.cluster.AwaitRevocations(ctx)
+}
 
 type viewAdapter struct{ *cluster.View }
 

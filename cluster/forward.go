@@ -68,35 +68,6 @@ func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (comm
 	return n.awaitFence(ctx, index, outcome)
 }
 
-// awaitFence blocks until no node serves from a state older than index.
-//
-// That takes at most a lease, which is longer than callers allow for a commit. The wait therefore outlasts ctx's
-// deadline, and does not count against a timeout of package deadline. Canceling ctx earlier, or closing the node, ends it.
-func (n *Node) awaitFence(ctx context.Context, index uint64, outcome command.Outcome) (command.Outcome, error) {
-	resume := deadline.Pause(ctx)
-	defer resume()
-
-	waiting, cancel := context.WithCancel(n.ctx)
-	defer cancel()
-
-	stop := context.AfterFunc(ctx, func() {
-		if errors.Is(ctx.Err(), context.Canceled) {
-			cancel()
-		}
-	})
-	defer stop()
-
-	waited, err := n.fence.Wait(waiting, index, n.peerIDs(), n.awaitPeerApplied)
-	if err != nil {
-		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose, fmt.Sprintf("the write was committed, but "+
-			"not every node has confirmed it, and a partitioned node may use the old state for up to %v; it is "+
-			"safe to retry, and a retry waits until that period has passed", n.fsm.leaseIn(n.View())), err)
-	}
-
-	outcome.Fenced = max(waited, 1)
-	return outcome, nil
-}
-
 // withDefaultTimeout applies proposeTimeout if ctx has no deadline.
 func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {

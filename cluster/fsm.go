@@ -128,6 +128,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 type effects struct {
 	applied           uint64 // index of the last entry
 	permissionChanges uint64 // entries that may have changed permissions
+	revoked           bool   // a permission may have been revoked
 	clusterChanged    bool   // the cluster record or a member record changed
 }
 
@@ -161,6 +162,7 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	if outcome.Refused != 0 {
 		if outcome.Cause == state.CauseReuse {
 			e.permissionChanges++ // the only rejection that revokes something
+			e.revoked = true
 		}
 		return outcome, nil
 	}
@@ -171,6 +173,7 @@ func (f *fsm) applyEntry(txn *memdb.Txn, l *raft.Log, e *effects) (command.Outco
 	if state.ChangesPermissions(inside) {
 		e.permissionChanges++
 	}
+	e.revoked = e.revoked || state.RevokesPermissions(inside)
 	f.newLegacyKeys.Add(int64(state.LegacyKeysAdded(inside)))
 	if state.RemovesKeys(inside) {
 		f.pendingPurges.Add(1)
@@ -213,6 +216,10 @@ func (f *fsm) leaseIn(v *state.View) time.Duration {
 // epoch counter, so that cached authorization decisions are discarded. Finally, it reports the applied index to the
 // lease tracker f.fence. Readers and waiters rely on this order.
 func (f *fsm) publish(e effects) {
+	if e.revoked { // a reader that sees a revocation must be able to wait for it
+		f.fence.Revoked(e.applied)
+	}
+
 	v := state.NewView(f.db, e.applied)
 	f.view.Store(v)
 	if e.permissionChanges > 0 {
@@ -301,7 +308,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	f.markedViews.clear()
 	f.snapshotLoads.Add(1)
 	f.db = db
-	f.publish(effects{applied: applied, permissionChanges: 1, clusterChanged: true})
+	f.publish(effects{applied: applied, permissionChanges: 1, revoked: true, clusterChanged: true})
 	return nil
 }
 

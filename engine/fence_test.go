@@ -120,16 +120,18 @@ func lastIndex(list []string, what string) int {
 // unfencedMethods need no lease, because they neither authorize a caller nor reveal the node's state, or because anyone
 // can call them.
 var unfencedMethods = []string{
-	"Admit",           // node-local limits
-	"NewListPacer",    // node-local limits
-	"Reject",          // only rejects
-	"CheckPlan",       // only rejects; the operation authorizes
-	"CatchUp",         // only waits; the operation rejects
-	"RetryCredential", // waits, or rejects based on its arguments
-	"RecordOutcome",   // records what the API did
-	"AdmitAnonymous",  // node-local limits
-	"CreateDevice",    // open to anyone; decided by the Raft log
-	"RevokeToken",     // open to the token holder; decided by the Raft log
+	"Admit",             // node-local limits
+	"NewListPacer",      // node-local limits
+	"Reject",            // only rejects
+	"CheckPlan",         // only rejects; the operation authorizes
+	"CatchUp",           // only waits; the operation rejects
+	"RetryCredential",   // waits, or rejects based on its arguments
+	"AwaitRevocations",  // only waits
+	"ConfirmWithdrawal", // only waits
+	"RecordOutcome",     // records what the API did
+	"AdmitAnonymous",    // node-local limits
+	"CreateDevice",      // open to anyone; decided by the Raft log
+	"RevokeToken",       // open to the token holder; decided by the Raft log
 }
 
 // applianceOnly are those that only the appliance itself calls, whose commands name what they found.

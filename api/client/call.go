@@ -308,6 +308,7 @@ func (c *Client) newRequest(ctx context.Context, op operation, token string, bod
 	req.Header.Set("Authorization", "Bearer "+token)
 	sendDigest(ctx, req.Header)
 	sendManifestMark(ctx, req.Header)
+	sendAwaitRevocations(ctx, req.Header)
 	if plan, ok := ctx.Value(planKey{}).(string); ok && op.method != http.MethodGet {
 		if plan == "" {
 			return nil, errEmptyPlan

@@ -353,6 +353,11 @@ func (p *Plan) Apply(ctx context.Context, report func(*Change)) error {
 			return errors.Join(fmt.Errorf("%s: %w", c.Title(), err), p.putBack(ctx))
 		}
 	}
+
+	// An interrupted run may have made changes that this one no longer needs.
+	if err := throttled(ctx, func() error { return p.client.AwaitRevocations(ctx) }); err != nil {
+		return fmt.Errorf("confirm that the changes are in effect on all nodes: %w", err)
+	}
 	return nil
 }
 

@@ -123,7 +123,7 @@ func (x *exchange) run() (err error) {
 		return err
 	}
 	if err := x.admit(); err != nil {
-		return err
+		return x.confirmInvalidCredential(err)
 	}
 	if err := x.checkQueryAllowed(); err != nil {
 		return err
@@ -150,6 +150,11 @@ func (x *exchange) callHandler() error {
 		x.r = x.r.WithContext(ctx)
 	}
 
+	return x.confirmWithdrawal(x.handle())
+}
+
+// handle catches up with the Raft log if the route needs that, and runs its handler.
+func (x *exchange) handle() error {
 	if x.route.access != accessPublic {
 		if err := x.server.config.Engine.Admission.CatchUp(x.r.Context(), &x.call, x.route.action); err != nil {
 			return err

@@ -275,5 +275,7 @@ func (it *kmipItem) execute(ctx context.Context, do func(context.Context, *useca
 	}
 	ctx, cancel := workContext(ctx, &it.call, s.config.Limits.KeyTimeout)
 	defer cancel()
-	return do(ctx, &it.call)
+
+	outcome := do(ctx, &it.call)
+	return s.config.Engine.Admission.ConfirmWithdrawal(ctx, &it.call, it.Action, outcome)
 }

@@ -18,6 +18,10 @@ const (
 // the operation and returns the new plan.
 const PlanHeader = "Act-Plan"
 
+// AwaitRevocationsHeader makes a request for the current user wait until all committed revocations are in effect on every
+// node. Its value is ignored.
+const AwaitRevocationsHeader = "Await-Revocations"
+
 // ManifestHeader marks a request of 'cryptoserve apply'. The server rejects such a request if it would restore access that
 // a request without the header withdrew, unless the value is ManifestForced.
 const (

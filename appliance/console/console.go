@@ -168,16 +168,16 @@ func (c *Console) routes() *http.ServeMux {
 	mux.HandleFunc("POST "+confirmPath, c.authenticated(confirmWithPasskey))
 	mux.HandleFunc("GET "+addPasskeyPath, c.authenticated(addPasskeyPage))
 	mux.HandleFunc("POST "+addPasskeyPath, c.authenticated(addPasskey))
-	mux.HandleFunc("POST "+basePath+"/sign-out", c.authenticated(signOut))
+	mux.HandleFunc("POST "+basePath+"/sign-out", c.public(signOut))
 	mux.HandleFunc("POST "+basePath+"/theme", c.public(setTheme))
 	mux.HandleFunc("POST "+hideChecklistPath, c.authenticated(hideChecklist))
-	mux.HandleFunc("POST "+basePath+"/cluster-settings/{group}", c.authenticated(submitSettings))
+	mux.HandleFunc("POST "+basePath+"/cluster-settings/{group}", c.authenticated(confirmingWithdrawal(submitSettings)))
 	for _, v := range views() {
 		mux.HandleFunc("GET "+basePath+"/"+v.path, c.authenticated(v.handler()))
 	}
 	mux.HandleFunc("GET "+devicePath, c.authenticated(devicePage))
 	mux.HandleFunc("GET "+operationPath+"{act}/{target...}", c.authenticated(operationPage))
-	mux.HandleFunc("POST "+operationPath+"{act}/{target...}", c.authenticated(runOperation))
+	mux.HandleFunc("POST "+operationPath+"{act}/{target...}", c.authenticated(confirmingWithdrawal(runOperation)))
 	mux.HandleFunc("/", c.public(func(*request) (*page, error) { return nil, errNotFound }))
 	return mux
 }

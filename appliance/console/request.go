@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
@@ -36,6 +37,8 @@ type request struct {
 	edited any
 	// freeSlot stops counting the request against the limit on concurrent pages. buildPage sets it.
 	freeSlot func()
+	// sentWrite is set once the page has sent a write to the API.
+	sentWrite atomic.Bool
 	// showsOutage is set if the page reports that the node is sealed or has failed.
 	showsOutage bool
 }

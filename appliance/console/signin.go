@@ -155,8 +155,11 @@ func acceptInvitation(v *request) (*page, error) {
 	return nil, nil //nolint:nilnil // the response has been written
 }
 
+// signOut also sends a session that has already ended, so that the API waits until no node accepts it.
 func signOut(v *request) (*page, error) {
-	v.console.sessions.Invalidate(v.sessionHash())
+	v.freeSlot() // the API limits the requests that wait
+	defer v.console.sessions.Invalidate(v.sessionHash())
+
 	if err := v.api.Logout(v.ctx); err != nil {
 		return nil, err
 	}

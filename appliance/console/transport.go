@@ -35,6 +35,10 @@ func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error)
 		in.Header.Set(backgroundHeader, "1")
 	}
 
+	if isWrite(r) {
+		v.sentWrite.Store(true)
+	}
+
 	out := &responseBuffer{header: http.Header{}, status: http.StatusOK, browser: v.w}
 	defer func() {
 		if p := recover(); p == http.ErrAbortHandler { //nolint:errorlint // a panic value is compared as net/http does

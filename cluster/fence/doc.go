@@ -67,7 +67,13 @@
 //     whose clock stops while it is paused defeats any lease, so such hosts must use strict consistency.
 //   - Only a member itself can report its progress or release its lease.
 //
-// Every response that confirms a revocation must call Wait, even if the permission was already revoked, because the
-// node that revoked it may still be waiting. sim_test.go runs the protocol on a simulated cluster and checks the
+// # Repeated revocations
+//
+// A response that finds a permission already revoked must wait too, because the first attempt may have been abandoned.
+// WaitRevoked waits for the latest entry i that this node has passed to Revoked, which covers every revocation in the
+// state that the response read. Only leases from ticks before i matter (case 3), so the wait also ends L(1 + 2 rho) +
+// slack after this node applied i. A snapshot counts as a revocation.
+//
+// sim_test.go runs the protocol on a simulated cluster and checks the
 // history with Porcupine.
 package fence

@@ -53,8 +53,8 @@ type Config struct {
 }
 
 // Fence tracks this node's lease, and lets the node wait after a revocation until no peer can serve from an older
-// state. It is safe for concurrent use, but only the state machine's goroutine may call SetDuration, Applied, Advance
-// and Restored.
+// state. It is safe for concurrent use, but only the state machine's goroutine may call SetDuration, Applied, Revoked,
+// Advance and Restored.
 type Fence struct {
 	node  string
 	clock Clock
@@ -78,6 +78,10 @@ type Fence struct {
 	applied        uint64
 	appliedChanged chan struct{} // closed and replaced when applied grows
 	steppedBack    uint64        // number of backward clock jumps detected
+
+	revoked    revocation    // the latest one that this node has applied
+	confirmed  uint64        // no node serves from a state older than this index
+	repeatTurn chan struct{} // held by the caller of WaitRevoked that asks the peers
 }
 
 // outstandingNonce is a lease renewal request that has not been granted yet, with the time at which it was created.
@@ -104,6 +108,7 @@ func New(config Config) *Fence {
 		clock:          config.Clock,
 		peers:          map[string]peerLease{},
 		appliedChanged: make(chan struct{}),
+		repeatTurn:     make(chan struct{}, 1),
 	}
 	f.SetDuration(ShortLease)
 	f.restart()

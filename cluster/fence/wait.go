@@ -49,15 +49,18 @@ func (f *Fence) WaitApplied(ctx context.Context, index uint64) error {
 // committed, but a node may honor the old permission until its lease expires.
 func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask WaitPeerFunc) (time.Duration, error) {
 	begin := f.clock()
-	waited := func() time.Duration { return time.Duration(max(0, f.clock()-begin)) }
 	if err := f.WaitApplied(ctx, index); err != nil {
-		return waited(), err
-	}
-	left := f.peerDeadlines(others)
-	if len(left) == 0 {
-		return waited(), nil
+		return f.since(begin), err
 	}
 
+	err := f.waitPeers(ctx, index, f.peerDeadlines(others), ask)
+	return f.since(begin), err
+}
+
+func (f *Fence) since(begin int64) time.Duration { return time.Duration(max(0, f.clock()-begin)) }
+
+// waitPeers blocks until each peer in left has confirmed index or passed its deadline.
+func (f *Fence) waitPeers(ctx context.Context, index uint64, left map[string]peerDeadline, ask WaitPeerFunc) error {
 	asking, stop := context.WithCancel(ctx)
 	defer stop()
 	answers := make(chan string, len(left)) // buffered so that late responses do not block
@@ -75,19 +78,22 @@ func (f *Fence) Wait(ctx context.Context, index uint64, others []string, ask Wai
 	}
 	look := time.NewTimer(0)
 	defer look.Stop()
-	for {
+	for len(left) > 0 {
 		select {
 		case node := <-answers:
 			delete(left, node)
 		case <-look.C:
 			look.Reset(f.dropExpired(left))
 		case <-ctx.Done():
-			return waited(), unconfirmedError(index, left, ctx.Err())
-		}
-		if len(left) == 0 {
-			return waited(), nil
+			return unconfirmedError(index, left, ctx.Err())
 		}
 	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.confirmed = max(f.confirmed, index)
+	return nil
 }
 
 // unconfirmedError returns the error for a wait that ended before the given nodes confirmed the entry.

@@ -29,6 +29,9 @@ type State struct {
 	stale     atomic.Bool
 	fenceWait atomic.Int64
 	onPropose atomic.Pointer[func(context.Context) error]
+	onAwait   atomic.Pointer[func(context.Context) error]
+
+	revocations atomic.Int64
 }
 
 // Snapshot is an immutable copy of a State. The zero value is the empty state.
@@ -109,6 +112,9 @@ func (s *State) apply(c command.Command, trace *command.Trace) (command.Outcome,
 	outcome := state.ApplyTraced(txn, index, c, trace)
 	txn.Commit()
 	s.publish(index)
+	if outcome.Refused == 0 && state.RevokesPermissions(c) {
+		s.revocations.Add(1)
+	}
 	return outcome, outcome.Err("enginetest.Propose")
 }
 
@@ -141,6 +147,20 @@ func (*State) Expired(lease int64) bool { return lease == 0 }
 
 // Barrier implements usecase.Store.
 func (*State) Barrier(ctx context.Context) error { return ctx.Err() }
+
+// Revocations returns the number of applied commands for which a cluster would have waited.
+func (s *State) Revocations() int64 { return s.revocations.Load() }
+
+// OnAwaitRevocations sets a hook that stands for the wait for outstanding revocations. Nil removes the hook.
+func (s *State) OnAwaitRevocations(hook func(context.Context) error) { s.onAwait.Store(&hook) }
+
+// AwaitRevocations implements usecase.Store.
+func (s *State) AwaitRevocations(ctx context.Context) (time.Duration, error) {
+	if hook := s.onAwait.Load(); hook != nil && *hook != nil {
+		return 0, (*hook)(ctx)
+	}
+	return 0, nil
+}
 
 // archive backs up and restores a State.
 type archive struct{ state *State }

@@ -332,6 +332,9 @@ type Store interface {
 	Expired(lease int64) bool
 	// Barrier returns once this node has applied all writes committed before the call.
 	Barrier(ctx context.Context) error
+	// AwaitRevocations returns once no node honors a permission that is revoked in this node's state. The result is the time
+	// that it waited, or 0 if no revocation was outstanding.
+	AwaitRevocations(ctx context.Context) (time.Duration, error)
 }
 
 // AuditLog is the tamper-evident log of operations. Append returns once the record is durable. If the log is configured

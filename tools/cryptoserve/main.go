@@ -199,6 +199,7 @@ func (a *app) root() *cobra.Command {
 		}
 	}
 	a.addShowCommands(root)
+	a.confirmWithdrawals(root)
 	a.addRepeatFlags(root)
 	a.addOutputFlags(root)
 	completeCommand(root)

@@ -106,6 +106,12 @@ func skipIfDone[T any](a *app, cmd *cobra.Command, flag, help string, find resul
 		if err != nil {
 			return err
 		}
+		if withdrawsAccess(cmd) {
+			if err := a.awaitRevocations(cmd.Context()); err != nil {
+				return err
+			}
+		}
+
 		a.note("already done; nothing was changed")
 		return a.print(result, view(result))
 	}

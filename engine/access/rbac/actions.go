@@ -47,13 +47,13 @@ var (
 var (
 	WhoAmI         = define("session.read", allUsers, repairsSettings|beforePasskey|freesDisk, NoConfirm, EventRead)
 	ListSessions   = define("session.list", allUsers, 0, NoConfirm, EventRead)
-	EndSession     = define("session.end", allUsers, 0, NoConfirm, EventLogoff)
-	ChangePassword = define("user.password", allUsers, mutating, NoConfirm, EventUpdate)
+	EndSession     = define("session.end", allUsers, withdraws, NoConfirm, EventLogoff)
+	ChangePassword = define("user.password", allUsers, mutating|withdraws, NoConfirm, EventUpdate)
 	DecideDevice   = define("device.decide", allUsers, freesDisk, NoConfirm, EventPreauth)
-	Logout         = define("session.logout", allUsers, repairsSettings|beforePasskey, NoConfirm, EventLogoff)
+	Logout         = define("session.logout", allUsers, repairsSettings|beforePasskey|withdraws, NoConfirm, EventLogoff)
 	ListPasskeys   = define("passkey.list", allUsers, beforePasskey|freesDisk, NoConfirm, EventRead)
 	AddPasskey     = define("passkey.add", allUsers, mutating|beforePasskey|freesDisk, NoConfirm, EventCreate)
-	RemovePasskey  = define("passkey.remove", allUsers, mutating, ConfirmPlan, EventDelete)
+	RemovePasskey  = define("passkey.remove", allUsers, mutating|withdraws, ConfirmPlan, EventDelete)
 	ListRoles      = define("role.list", allUsers, 0, NoConfirm, EventRead)
 	ListAlgorithms = define("algorithm.list", allUsers|anyApp, 0, NoConfirm, EventRead)
 	ReadFIPS       = define("system.fips", allUsers|anyApp, 0, NoConfirm, EventRead)
@@ -90,23 +90,23 @@ var (
 var (
 	CreateApplication   = define("application.create", developer|admins|appliance, mutating, NoConfirm, EventCreate)
 	RegisterApplication = define("application.register", developer|admins, mutating, NoConfirm, EventCreate)
-	ChangeApplication   = define("application.change", creator|admins, mutating, ConfirmPlan, EventUpdate)
-	DisableApplication  = define("application.disable", creator|admins, mutating, ConfirmPlan, EventDisable)
+	ChangeApplication   = define("application.change", creator|admins, mutating|withdraws, ConfirmPlan, EventUpdate)
+	DisableApplication  = define("application.disable", creator|admins, mutating|withdraws, ConfirmPlan, EventDisable)
 	EnableApplication   = define("application.enable", creator|admins, mutating, NoConfirm, EventEnable)
-	DeleteApplication   = define("application.delete", creator|admins, mutating, ConfirmName, EventDelete)
-	RotateTokens        = define("token.rotate", creator|admins, mutating, ConfirmPlan, EventUpdate)
-	RevokeTokens        = define("token.revoke-all", creator|admins, mutating, ConfirmName, EventDelete)
+	DeleteApplication   = define("application.delete", creator|admins, mutating|withdraws, ConfirmName, EventDelete)
+	RotateTokens        = define("token.rotate", creator|admins, mutating|withdraws, ConfirmPlan, EventUpdate)
+	RevokeTokens        = define("token.revoke-all", creator|admins, mutating|withdraws, ConfirmName, EventDelete)
 	AddClientKey        = define("client-key.add", creator|admins|appliance, mutating, NoConfirm, EventCreate)
-	RemoveClientKey     = define("client-key.remove", creator|admins, mutating, ConfirmPlan, EventDelete)
-	ContainApplication  = define("incident.application", creator|admins, mutating, ConfirmName, EventUpdate)
+	RemoveClientKey     = define("client-key.remove", creator|admins, mutating|withdraws, ConfirmPlan, EventDelete)
+	ContainApplication  = define("incident.application", creator|admins, mutating|withdraws, ConfirmName, EventUpdate)
 )
 
 // Enrollment of KMIP clients. It adds a secret grant, so it needs an administrator. Creating the client's store also
 // needs CreateSecretStore.
 var (
 	ListKMIPClients  = define("kmip-client.list", readers, 0, NoConfirm, EventRead)
-	EnrollKMIPClient = define("kmip-client.enroll", admins|appliance, mutating, NoConfirm, EventCreate)
-	RenewKMIPClient  = define("kmip-client.renew", admins|appliance, mutating, NoConfirm, EventUpdate)
+	EnrollKMIPClient = define("kmip-client.enroll", admins|appliance, mutating|withdraws, NoConfirm, EventCreate)
+	RenewKMIPClient  = define("kmip-client.renew", admins|appliance, mutating|withdraws, NoConfirm, EventUpdate)
 )
 
 // ReadOwnApplication returns the calling application's own record.
@@ -116,7 +116,7 @@ var ReadOwnApplication = define("application.read-own", anyApp, 0, NoConfirm, Ev
 var (
 	ListOpaqueTokens  = define("token.list", readers, 0, NoConfirm, EventRead)
 	IssueOpaqueToken  = define("token.create", creator|admins|appliance, mutating, NoConfirm, EventCreate)
-	RevokeOpaqueToken = define("token.delete", creator|admins, mutating, ConfirmPlan, EventDelete)
+	RevokeOpaqueToken = define("token.delete", creator|admins, mutating|withdraws, ConfirmPlan, EventDelete)
 	TokenLogin        = define("token.login", noRole, 0, NoConfirm, EventLogon)
 	LookUpToken       = define("token.lookup", anyApp, 0, NoConfirm, EventRead)
 	CreateChildToken  = define("token.create-child", anyApp, 0, NoConfirm, EventLogon)
@@ -128,20 +128,20 @@ var (
 var (
 	ListIssuers   = define("issuer.list", readers, 0, NoConfirm, EventRead)
 	CreateIssuer  = define("issuer.create", admins, mutating, NoConfirm, EventCreate)
-	SetIssuerKeys = define("issuer.keys", admins, mutating, NoConfirm, EventUpdate)
-	DeleteIssuer  = define("issuer.delete", admins, mutating, ConfirmName, EventDelete)
+	SetIssuerKeys = define("issuer.keys", admins, mutating|withdraws, NoConfirm, EventUpdate)
+	DeleteIssuer  = define("issuer.delete", admins, mutating|withdraws, ConfirmName, EventDelete)
 	ListBindings  = define("binding.list", readers, 0, NoConfirm, EventRead)
 	CreateBinding = define("binding.create", creator|admins, mutating, NoConfirm, EventCreate)
-	DeleteBinding = define("binding.delete", creator|admins, mutating, ConfirmPlan, EventDelete)
+	DeleteBinding = define("binding.delete", creator|admins, mutating|withdraws, ConfirmPlan, EventDelete)
 )
 
 // Contexts.
 var (
 	CreateContext  = define("context.create", admins|appliance, mutating, NoConfirm, EventCreate)
-	ChangeContext  = define("context.change", admins, mutating, NoConfirm, EventUpdate)
-	DisableContext = define("context.disable", admins, mutating, ConfirmPlan, EventDisable)
+	ChangeContext  = define("context.change", admins, mutating|withdraws, NoConfirm, EventUpdate)
+	DisableContext = define("context.disable", admins, mutating|withdraws, ConfirmPlan, EventDisable)
 	EnableContext  = define("context.enable", admins, mutating, NoConfirm, EventEnable)
-	DeleteContext  = define("context.delete", admins, mutating, ConfirmName, EventDelete)
+	DeleteContext  = define("context.delete", admins, mutating|withdraws, ConfirmName, EventDelete)
 	RotateContext  = define("context.rotate", admins|appliance, mutating, ConfirmPlan, EventUpdate)
 )
 
@@ -149,7 +149,7 @@ var (
 var (
 	CreateKey    = define("key.create", admins, mutating, NoConfirm, EventCreate)
 	RotateKey    = define("key.rotate", admins|appliance, mutating, ConfirmPlan, EventUpdate)
-	DisableKey   = define("key.disable", admins, mutating, ConfirmPlan, EventDisable)
+	DisableKey   = define("key.disable", admins, mutating|withdraws, ConfirmPlan, EventDisable)
 	EnableKey    = define("key.enable", admins, mutating, NoConfirm, EventEnable)
 	CreateImport = define("key.import-begin", admins, 0, NoConfirm, EventCreate)
 	ListImports  = define("key.import-list", admins, 0, NoConfirm, EventRead)
@@ -157,7 +157,7 @@ var (
 	ImportKey    = define("key.import", admins, mutating, NoConfirm, EventCreate)
 	ImportLegacy = define("legacy.import", admins, mutating, NoConfirm, EventCreate)
 	// CheckTransitImport is a dry run of ImportTransitKey.
-	ImportTransitKey   = define("key.import-transit", admins, mutating, NoConfirm, EventCreate)
+	ImportTransitKey   = define("key.import-transit", admins, mutating|withdraws, NoConfirm, EventCreate)
 	CheckTransitImport = define("key.import-transit-check", admins, 0, NoConfirm, EventRead)
 )
 
@@ -166,9 +166,9 @@ var (
 var (
 	CreateTransitKey    = define("transit.create", appManage, mutating, NoConfirm, EventCreate)
 	RotateTransitKey    = define("transit.rotate", appManage, mutating, NoConfirm, EventUpdate)
-	ConfigureTransitKey = define("transit.configure", appManage, mutating, NoConfirm, EventUpdate)
-	TrimTransitKey      = define("transit.trim", appManage, mutating, NoConfirm, EventDelete)
-	DeleteTransitKey    = define("transit.delete", appManage, mutating, NoConfirm, EventDelete)
+	ConfigureTransitKey = define("transit.configure", appManage, mutating|withdraws, NoConfirm, EventUpdate)
+	TrimTransitKey      = define("transit.trim", appManage, mutating|withdraws, NoConfirm, EventDelete)
+	DeleteTransitKey    = define("transit.delete", appManage, mutating|withdraws, NoConfirm, EventDelete)
 	ReadTransitKey      = define("transit.read", appAny, 0, NoConfirm, EventRead)
 	ListTransitKeys     = define("transit.list", anyApp, 0, NoConfirm, EventRead)
 )
@@ -182,30 +182,30 @@ var (
 
 // Key versions.
 var (
-	SuspendVersion    = define("key.suspend", admins, mutating, ConfirmPlan, EventSuspend)
+	SuspendVersion    = define("key.suspend", admins, mutating|withdraws, ConfirmPlan, EventSuspend)
 	ResumeVersion     = define("key.resume", admins, mutating, NoConfirm, EventResume)
-	DeactivateVersion = define("key.deactivate", admins, mutating, ConfirmPlan, EventDeactivate)
-	CompromiseVersion = define("key.compromise", admins, mutating, ConfirmName, EventUpdate)
-	DestroyVersion    = define("key.destroy", admins, mutating, ConfirmApproval, EventDelete)
+	DeactivateVersion = define("key.deactivate", admins, mutating|withdraws, ConfirmPlan, EventDeactivate)
+	CompromiseVersion = define("key.compromise", admins, mutating|withdraws, ConfirmName, EventUpdate)
+	DestroyVersion    = define("key.destroy", admins, mutating|withdraws, ConfirmApproval, EventDelete)
 	CancelDestruction = define("key.destroy-cancel", admins, mutating, NoConfirm, EventUpdate)
-	SetMinimumVersion = define("key.minimum-version", admins, mutating, ConfirmPlan, EventUpdate)
+	SetMinimumVersion = define("key.minimum-version", admins, mutating|withdraws, ConfirmPlan, EventUpdate)
 	SetKeyRotation    = define("key.rotation", admins, mutating, NoConfirm, EventUpdate)
 )
 
 // Policies.
 var (
-	CreatePolicy = define("policy.create", admins|appliance, mutating, NoConfirm, EventCreate)
-	ChangePolicy = define("policy.change", admins, mutating, NoConfirm, EventUpdate)
-	DeletePolicy = define("policy.delete", admins, mutating, ConfirmName, EventDelete)
+	CreatePolicy = define("policy.create", admins|appliance, mutating|withdraws, NoConfirm, EventCreate)
+	ChangePolicy = define("policy.change", admins, mutating|withdraws, NoConfirm, EventUpdate)
+	DeletePolicy = define("policy.delete", admins, mutating|withdraws, ConfirmName, EventDelete)
 )
 
 // Tenants.
 var (
 	ListTenants   = define("tenant.list", operator|auditor, 0, NoConfirm, EventRead)
 	CreateTenant  = define("tenant.create", operator|appliance, mutating, NoConfirm, EventCreate)
-	DisableTenant = define("tenant.disable", operator, mutating, ConfirmName, EventDisable)
+	DisableTenant = define("tenant.disable", operator, mutating|withdraws, ConfirmName, EventDisable)
 	EnableTenant  = define("tenant.enable", operator, mutating, NoConfirm, EventEnable)
-	DeleteTenant  = define("tenant.delete", operator, mutating, ConfirmApproval, EventDelete)
+	DeleteTenant  = define("tenant.delete", operator, mutating|withdraws, ConfirmApproval, EventDelete)
 	RestoreTenant = define("tenant.delete-cancel", operator, mutating, NoConfirm, EventUpdate)
 )
 
@@ -214,27 +214,27 @@ var (
 	ListUsers        = define("user.list", admins|auditor, 0, NoConfirm, EventRead)
 	ReadUser         = define("user.read", admins|auditor, 0, NoConfirm, EventRead)
 	CreateUser       = define("user.create", admins|appliance, mutating, NoConfirm, EventCreate)
-	ChangeRoles      = define("user.roles", admins, mutating|freesDisk, NoConfirm, EventUpdate)
-	DisableUser      = define("user.disable", admins, mutating, ConfirmPlan, EventDisable)
+	ChangeRoles      = define("user.roles", admins, mutating|freesDisk|withdraws, NoConfirm, EventUpdate)
+	DisableUser      = define("user.disable", admins, mutating|withdraws, ConfirmPlan, EventDisable)
 	EnableUser       = define("user.enable", admins, mutating, NoConfirm, EventEnable)
-	DeleteUser       = define("user.delete", admins, mutating, ConfirmName, EventDelete)
-	ResetPassword    = define("user.password-reset", admins, mutating, ConfirmPlan, EventUpdate)
+	DeleteUser       = define("user.delete", admins, mutating|withdraws, ConfirmName, EventDelete)
+	ResetPassword    = define("user.password-reset", admins, mutating|withdraws, ConfirmPlan, EventUpdate)
 	MarkDeparted     = define("user.depart", appliance, mutating, NoConfirm, EventDisable)
 	MarkReturned     = define("user.return", appliance, mutating, NoConfirm, EventEnable)
-	EndUserSessions  = define("user.sessions-end", admins, mutating, ConfirmPlan, EventUpdate)
-	RemovePasskeys   = define("user.passkeys-remove", admins, mutating, ConfirmPlan, EventUpdate)
-	ContainUser      = define("incident.person", admins, mutating, ConfirmName, EventUpdate)
+	EndUserSessions  = define("user.sessions-end", admins, mutating|withdraws, ConfirmPlan, EventUpdate)
+	RemovePasskeys   = define("user.passkeys-remove", admins, mutating|withdraws, ConfirmPlan, EventUpdate)
+	ContainUser      = define("incident.person", admins, mutating|withdraws, ConfirmName, EventUpdate)
 	ListInvitations  = define("invitation.list", admins|auditor, 0, NoConfirm, EventRead)
 	CreateInvitation = define("invitation.create", admins, mutating, NoConfirm, EventCreate)
 	DropInvitation   = define("invitation.drop", admins, mutating, NoConfirm, EventDelete)
 	ListCredentials  = define("credential.list", admins|auditor, 0, NoConfirm, EventRead)
 	IssueCredential  = define("credential.issue", admins, mutating, NoConfirm, EventCreate)
-	RevokeCredential = define("credential.revoke", admins, mutating, NoConfirm, EventDelete)
+	RevokeCredential = define("credential.revoke", admins, mutating|withdraws, NoConfirm, EventDelete)
 )
 
 // Approvals.
 var (
-	DecideApproval = define("approval.decide", admins, mutating|repairsSettings, ConfirmPlan, EventUpdate)
+	DecideApproval = define("approval.decide", admins, mutating|repairsSettings|withdraws, ConfirmPlan, EventUpdate)
 	CancelApproval = define("approval.cancel", admins|operator, mutating|repairsSettings, NoConfirm, EventUpdate)
 	// ListClusterRequests returns only the requests whose subject the caller may also read.
 	ListClusterRequests  = define("approval.cluster-list", readers|operator, repairsSettings|freesDisk, NoConfirm, EventRead)
@@ -246,15 +246,15 @@ var (
 	InviteMember       = define("cluster.invite", operator|appliance, mutating, NoConfirm, EventCreate)
 	DropJoinInvitation = define("cluster.invite-cancel", operator, mutating, NoConfirm, EventUpdate)
 	DecideJoin         = define("cluster.join-decide", operator, mutating, NoConfirm, EventUpdate)
-	RemoveMember       = define("cluster.remove", operator, mutating, ConfirmName, EventDelete)
+	RemoveMember       = define("cluster.remove", operator, mutating|withdraws, ConfirmName, EventDelete)
 	TransferLeadership = define("cluster.transfer", operator, mutating, ConfirmPlan, EventUpdate)
 	FinalizeVersion    = define("cluster.finalise", operator|appliance, mutating, ConfirmPlan, EventUpdate)
 	SealNode           = define("node.seal", operator, mutating, ConfirmName, EventUpdate)
 	// UpgradeNode restarts a node into the installed version.
 	UpgradeNode       = define("node.upgrade", operator, mutating, ConfirmPlan, EventUpdate)
 	RestartNode       = define("node.restart", operator, mutating, ConfirmPlan, EventUpdate)
-	ContainNode       = define("incident.node", operator, mutating, ConfirmName, EventUpdate)
-	ContainRecovered  = define("incident.recovery", operator, mutating, ConfirmName, EventUpdate)
+	ContainNode       = define("incident.node", operator, mutating|withdraws, ConfirmName, EventUpdate)
+	ContainRecovered  = define("incident.recovery", operator, mutating|withdraws, ConfirmName, EventUpdate)
 	ShutdownCluster   = define("cluster.shutdown", operator, mutating, ConfirmName, EventUpdate)
 	SwitchOver        = define("cluster.switchover", operator, mutating, ConfirmPlan, EventUpdate)
 	ConfirmClock      = define("cluster.confirm-clock", operator, mutating|freesDisk, ConfirmPlan, EventUpdate)
@@ -265,9 +265,9 @@ var (
 // Cluster settings. Some of them also require the owner role; see package settings.
 var (
 	ReadClusterSettings    = define("cluster.settings", operator|auditor, freesDisk, NoConfirm, EventRead)
-	ChangeClusterSettings  = define("cluster.settings-change", operator, mutating|freesDisk, NoConfirm, EventUpdate)
-	AdoptClusterSettings   = define("cluster.settings-adopt", operator, mutating, NoConfirm, EventUpdate)
-	ApproveClusterSettings = define("cluster.settings-approve", operator, mutating|freesDisk, NoConfirm, EventUpdate)
+	ChangeClusterSettings  = define("cluster.settings-change", operator, mutating|freesDisk|withdraws, NoConfirm, EventUpdate)
+	AdoptClusterSettings   = define("cluster.settings-adopt", operator, mutating|withdraws, NoConfirm, EventUpdate)
+	ApproveClusterSettings = define("cluster.settings-approve", operator, mutating|freesDisk|withdraws, NoConfirm, EventUpdate)
 	RejectClusterSettings  = define("cluster.settings-reject", operator, mutating|freesDisk, NoConfirm, EventUpdate)
 )
 
@@ -299,7 +299,7 @@ var (
 // Backups.
 var (
 	RehearseBackup    = define("backup.rehearse", operator|appliance, 0, NoConfirm, EventUse)
-	RestoreBackup     = define("backup.restore", operator, mutating, ConfirmName, EventUpdate)
+	RestoreBackup     = define("backup.restore", operator, mutating|withdraws, ConfirmName, EventUpdate)
 	DismissBackup     = define("backup.dismiss", operator, mutating, ConfirmName, EventUpdate)
 	SetBackupSchedule = define("backup.schedule", operator, mutating, NoConfirm, EventUpdate)
 	CreateBackup      = define("backup.create", operator|backup|appliance, 0, NoConfirm, EventCreate)
@@ -334,12 +334,12 @@ var (
 // release them, because an investigation may concern an operator.
 var (
 	ListAuditHolds   = define("audit.hold-list", owner|operator|auditor, freesDisk, NoConfirm, EventRead)
-	SetAuditHold     = define("audit.hold-set", owner|auditor, mutating, NoConfirm, EventUpdate)
+	SetAuditHold     = define("audit.hold-set", owner|auditor, mutating|withdraws, NoConfirm, EventUpdate)
 	ReleaseAuditHold = define("audit.hold-release", owner|auditor, mutating|freesDisk, ConfirmPlan, EventUpdate)
 )
 
 // ChangeSettings changes a tenant's settings.
-var ChangeSettings = define("settings.change", owner, mutating|repairsSettings, ConfirmPlan, EventUpdate)
+var ChangeSettings = define("settings.change", owner, mutating|repairsSettings|withdraws, ConfirmPlan, EventUpdate)
 
 // EndOverlap revokes the credentials that an application had before its hand-over.
 var EndOverlap = define("application.overlap-end", appliance, mutating, NoConfirm, EventUpdate)
@@ -351,7 +351,7 @@ var ReadBackup = define("backup.read", backup, 0, NoConfirm, EventRead)
 var (
 	IssueToken   = define("token.issue", appliance, 0, NoConfirm, EventLogon)
 	RefreshToken = define("token.refresh", noRole, 0, NoConfirm, EventLogon)
-	RevokeToken  = define("token.revoke", noRole, mutating, NoConfirm, EventDelete)
+	RevokeToken  = define("token.revoke", noRole, mutating|withdraws, NoConfirm, EventDelete)
 )
 
 // Login actions, for callers without a session.
@@ -430,7 +430,7 @@ var (
 	ShredSecrets            = define("secret.shred", appliance, mutating, NoConfirm, EventDelete)
 	ListSecretStores        = define("secret-store.list", readers|appAnySecret, 0, NoConfirm, EventRead)
 	CreateSecretStore       = define("secret-store.create", owner|appliance, mutating, NoConfirm, EventCreate)
-	DeleteSecretStore       = define("secret-store.delete", owner, mutating, ConfirmName, EventDelete)
+	DeleteSecretStore       = define("secret-store.delete", owner, mutating|withdraws, ConfirmName, EventDelete)
 )
 
 // Imports of secrets. CheckSecretImport is a dry run. Both compare values, which would confirm a guess, so they are
@@ -449,11 +449,11 @@ var (
 	KMIPDecrypt  = define("kmip.decrypt", appReadSecret, 0, NoConfirm, EventUse)
 	KMIPCreate   = define("kmip.create", appWriteSecret, mutating, NoConfirm, EventCreate)
 	KMIPRegister = define("kmip.register", appWriteSecret, mutating, NoConfirm, EventCreate)
-	KMIPRekey    = define("kmip.rekey", appWriteSecret, mutating, NoConfirm, EventCreate)
-	KMIPUpdate   = define("kmip.update", appWriteSecret, mutating, NoConfirm, EventUpdate)
-	KMIPActivate = define("kmip.activate", appWriteSecret, mutating, NoConfirm, EventActivate)
-	KMIPRevoke   = define("kmip.revoke", appWriteSecret, mutating, NoConfirm, EventDeactivate)
-	KMIPDestroy  = define("kmip.destroy", appWriteSecret, mutating, NoConfirm, EventDelete)
+	KMIPRekey    = define("kmip.rekey", appWriteSecret, mutating|withdraws, NoConfirm, EventCreate)
+	KMIPUpdate   = define("kmip.update", appWriteSecret, mutating|withdraws, NoConfirm, EventUpdate)
+	KMIPActivate = define("kmip.activate", appWriteSecret, mutating|withdraws, NoConfirm, EventActivate)
+	KMIPRevoke   = define("kmip.revoke", appWriteSecret, mutating|withdraws, NoConfirm, EventDeactivate)
+	KMIPDestroy  = define("kmip.destroy", appWriteSecret, mutating|withdraws, NoConfirm, EventDelete)
 )
 
 // KMIP objects, as users manage them. No role allows reading their material.
@@ -461,7 +461,7 @@ var (
 	ListKMIPObjects   = define("kmip-object.list", readers, 0, NoConfirm, EventRead)
 	ReadKMIPObject    = define("kmip-object.read", readers, 0, NoConfirm, EventRead)
 	ImportKMIPObject  = define("kmip-object.import", admins, mutating, NoConfirm, EventCreate)
-	DestroyKMIPObject = define("kmip-object.destroy", admins, mutating, ConfirmApproval, EventDelete)
+	DestroyKMIPObject = define("kmip-object.destroy", admins, mutating|withdraws, ConfirmApproval, EventDelete)
 	RecoverKMIPObject = define("kmip-object.recover", admins, mutating, NoConfirm, EventUpdate)
 	ExpireKMIPLocks   = define("kmip-object.locks-expire", appliance, mutating, NoConfirm, EventUpdate)
 )
@@ -470,10 +470,10 @@ var (
 var (
 	ListSigningObjects       = define("signing-object.list", readers|appAnyOrSigning, 0, NoConfirm, EventRead)
 	LabelSigningObject       = define("signing-object.label", appSigning, mutating, NoConfirm, EventUpdate)
-	DeleteSigningObject      = define("signing-object.delete", admins|appSigning, mutating, NoConfirm, EventDelete)
+	DeleteSigningObject      = define("signing-object.delete", admins|appSigning, mutating|withdraws, NoConfirm, EventDelete)
 	StoreCertificate         = define("certificate.store", appSigning, mutating, NoConfirm, EventCreate)
 	StoreCertificateChain    = define("certificate.store-chain", admins|appSigning, mutating, NoConfirm, EventCreate)
 	CreateSigningKey         = define("key.create-signing", appSigning, mutating, NoConfirm, EventCreate)
 	CreateCertificateRequest = define("key.certificate-request", admins, 0, NoConfirm, EventUse)
-	WithdrawVersion          = define("key.withdraw", admins, mutating, ConfirmPlan, EventUpdate)
+	WithdrawVersion          = define("key.withdraw", admins, mutating|withdraws, ConfirmPlan, EventUpdate)
 )

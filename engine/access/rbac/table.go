@@ -60,7 +60,7 @@ const (
 )
 
 // traits is a set of properties of an action.
-type traits uint8
+type traits uint16
 
 const (
 	// mutating marks the actions that the audit search's filter for changes matches. Key use, reads, logins and routine
@@ -81,6 +81,9 @@ const (
 	beforeSignIn
 	// freesDisk marks the actions that an operator needs to shorten the audit log's retention, in the console or the CLI.
 	freesDisk
+	// withdraws marks the actions that can withdraw access that nodes honor under their read leases. Their responses wait
+	// for outstanding revocations even if they change nothing.
+	withdraws
 )
 
 // Confirmation is the level of confirmation that a user must give for an action. Its numeric value is sent by the API
@@ -152,6 +155,9 @@ func (a Action) Event() Event { return rows[a].event }
 
 // Mutating reports whether an audit search treats the action as a change.
 func (a Action) Mutating() bool { return rows[a].traits&mutating != 0 }
+
+// Withdraws reports whether a response to the action can confirm a revocation.
+func (a Action) Withdraws() bool { return rows[a].traits&withdraws != 0 }
 
 // LogsIn reports whether the action is a step of a user's login.
 func (a Action) LogsIn() bool { return rows[a].traits&(signIn|beforeSignIn) != 0 }
