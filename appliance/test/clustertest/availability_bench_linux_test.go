@@ -18,12 +18,15 @@ const (
 	// margin is how long the clients run before a fault, and after the cluster has recovered.
 	margin = 2 * time.Second
 
+	trialTimeout = 10 * time.Minute // outlasts the rolling restarts
+
 	stallTime  = 40 * time.Second
 	outageTime = 25 * time.Second // outlasts a lease and a request's deadline
 )
 
 // targets are the nodes that a fault can be aimed at.
 type targets struct {
+	site             *site
 	all              []*Node
 	leader, follower *Node
 	used             *Node // the leader or the follower, whichever the appliance's clients use
@@ -34,8 +37,19 @@ type availabilityRow struct {
 	name  string
 	lasts time.Duration
 	fault func(targets) injection
-	// verify fails unless the fault has affected the node. A frozen disk needs none, because Thaw checks that.
+	// verify fails unless the fault has affected the node. A fault that checks this itself needs none, such as a
+	// frozen disk.
 	verify func(*Node) error
+	// clients, if not nil, replaces the site's usual clients.
+	clients func(*site, *testing.B, targets) []*loadClient
+	// countsRequests reports the number of failed requests as well.
+	countsRequests bool
+	// applianceOnly marks a fault of the HSM, which this edition of Vault does not use.
+	applianceOnly bool
+	// vaultMayExit marks a fault that Vault need not survive. Undoing it starts the node again.
+	vaultMayExit bool
+	// gradual marks a fault that begins only when its injection returns.
+	gradual bool
 	// onFollower starts the clients on a follower instead of the leader.
 	onFollower bool
 	// failover repeats the fault five times, and holds it until writes have resumed.
@@ -81,7 +95,7 @@ func availabilityRows() []availabilityRow {
 		}
 	}
 
-	return append(rows, []availabilityRow{
+	return slices.Concat(rows, degradedRows(), []availabilityRow{
 		{
 			name: "power-loss", lasts: 10 * time.Second, verify: poweredOff, failover: true,
 			fault: func(t targets) injection { return cutPower(t.leader) },
@@ -94,7 +108,15 @@ func availabilityRows() []availabilityRow {
 			name: "syncs-600ms", lasts: outageTime, verify: delayedSyncs, intercepts: true,
 			fault: func(t targets) injection { return slowSyncs(t.all, 2*slowSync) },
 		},
-	}...)
+		{
+			name: "slow-leader-1000ms", lasts: outageTime, verify: delayedSyncs, intercepts: true,
+			fault: func(t targets) injection { return slowSyncs([]*Node{t.leader}, slowLeaderSync) },
+		},
+		{
+			name: "slow-leader-1800ms", lasts: outageTime, verify: delayedSyncs, intercepts: true,
+			fault: func(t targets) injection { return slowSyncs([]*Node{t.leader}, slowestLeaderSync) },
+		},
+	})
 }
 
 func delayedSyncs(n *Node) error {
@@ -127,15 +149,23 @@ func BenchmarkAvailability(b *testing.B) {
 
 	for _, row := range availabilityRows() {
 		b.Run(row.name, func(b *testing.B) {
+			defer func(began time.Time) { b.Logf("took %v", time.Since(began).Round(time.Second)) }(time.Now())
+
 			rounds := 1
 			if row.failover {
 				rounds = 5
 			}
 
+			affected := sites
+			if row.applianceOnly {
+				affected = sites[:1]
+			}
+
 			worst := map[string]int{}
 			resumed := map[string][]time.Duration{}
 			for range rounds {
-				for _, t := range runTrials(b, row, sites) {
+				for _, t := range runTrials(b, row, affected) {
+					t.reportDetails(b, row)
 					resumed[t.name] = append(resumed[t.name], t.writesResumed)
 					for client, seconds := range t.failedSeconds(b) {
 						worst[client] = max(worst[client], seconds)
@@ -164,7 +194,7 @@ type trial struct {
 	targets
 	clients []*loadClient
 
-	began         time.Time
+	began, ended  time.Time
 	writesResumed time.Duration
 }
 
@@ -180,11 +210,18 @@ func runTrials(b *testing.B, row availabilityRow, sites []*site) []*trial {
 		noError(b, err)
 
 		nodes := s.cluster.Nodes()
-		aim := targets{all: nodes, leader: leader, follower: without(nodes, leader)[0], used: leader}
+		aim := targets{site: s, all: nodes, leader: leader, follower: without(nodes, leader)[0], used: leader}
 		if row.onFollower {
 			aim.used = aim.follower
 		}
-		trials = append(trials, &trial{site: s, targets: aim, clients: s.newClients(b, aim.used)})
+
+		t := &trial{site: s, targets: aim}
+		if row.clients == nil {
+			t.clients = s.newClients(b, aim.used)
+		} else {
+			t.clients = row.clients(s, b, aim)
+		}
+		trials = append(trials, t)
 	}
 
 	var running sync.WaitGroup
@@ -204,8 +241,9 @@ func runTrials(b *testing.B, row availabilityRow, sites []*site) []*trial {
 }
 
 func (t *trial) run(ctx context.Context, row availabilityRow) error {
-	ctx, cancel := context.WithTimeout(ctx, row.lasts+3*settleTimeout)
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
+	exits := exitsOf(t.all)
 
 	stop := startLoad(ctx, t.clients...)
 	defer stop()
@@ -216,11 +254,17 @@ func (t *trial) run(ctx context.Context, row availabilityRow) error {
 
 	fault := row.fault(t.targets)
 	held := t.hold(ctx, row, fault)
+	t.ended = time.Now()
 	undone := fault.undo(ctx)
 	settled := t.cluster.Settle(ctx)
 	time.Sleep(margin)
 
-	return errors.Join(held, undone, settled, forEach(t.all, neverExited))
+	var exited error
+	mayExit := row.vaultMayExit && t.name == "vault"
+	if now := exitsOf(t.all); !maps.Equal(now, exits) && !mayExit {
+		exited = fmt.Errorf("a node exited: the counts went from %v to %v", exits, now)
+	}
+	return errors.Join(held, undone, settled, exited)
 }
 
 // checkAim fails if the leader or a client has moved since the targets were chosen.
@@ -243,6 +287,9 @@ func (t *trial) hold(ctx context.Context, row availabilityRow, fault injection) 
 	t.began = time.Now()
 	if err := fault.inject(); err != nil {
 		return err
+	}
+	if row.gradual {
+		t.began = time.Now()
 	}
 	end := time.Now().Add(row.lasts)
 
@@ -280,6 +327,18 @@ func (t *trial) awaitWrite(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return errors.New("writes did not resume")
+	}
+}
+
+// reportDetails reports the figures that only some rows have.
+func (t *trial) reportDetails(b *testing.B, row availabilityRow) {
+	for _, c := range t.clients {
+		if row.countsRequests {
+			b.ReportMetric(float64(len(c.failures)), t.name+"-"+c.name+"-failed")
+		}
+		if c.name == revokingClient {
+			t.reportWaits(b, c)
+		}
 	}
 }
 

@@ -74,6 +74,13 @@ func (s *site) keepAliveCaller(first *Node) (_ *Caller, release func() bool) {
 	}
 }
 
+// connectingCaller opens a connection for each request, so the load balancer chooses the node every time.
+func (s *site) connectingCaller() *Caller {
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: s.roots, ServerName: publicName}, DisableKeepAlives: true}
+	client := &http.Client{Timeout: requestDeadline, Transport: transport}
+	return &Caller{kept: client, fresh: client}
+}
+
 // serverList returns the URLs of all nodes, as the SDKs accept them.
 func (c *realCluster) serverList(first *Node) string {
 	urls := []string{apiURL(first)}

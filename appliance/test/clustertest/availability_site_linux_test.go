@@ -22,8 +22,6 @@ const (
 	secretPath = "/v1/secret/data/database"
 )
 
-type object = map[string]any
-
 var secretBody = object{"data": object{"password": "example"}}
 
 // site is a cluster that serves Vault's API behind HAProxy: the appliance, or Vault itself.
@@ -42,7 +40,8 @@ type site struct {
 	balancer string  // host:port
 
 	token             string
-	decryption, login object // request bodies
+	decryption, login object       // request bodies
+	hsmRequests       []hsmRequest // those of the hsmClients
 }
 
 func apiAddress(n *Node) string { return n.Host.Addr.String() + ":8443" }

@@ -58,7 +58,11 @@ type Response struct {
 func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Response {
 	var reply Response
 	var sent atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }})
+	var attempts atomic.Int32
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { attempts.Add(1) },
+		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
+	})
 	client := c.kept
 	if method == http.MethodGet {
 		client = c.fresh
@@ -91,6 +95,11 @@ func (c *Caller) Do(ctx context.Context, method, url, token string, body any) Re
 	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxResponseBytes))
 	if err = errors.Join(err, answer.Body.Close()); err != nil {
 		reply.Err = err
+		return reply
+	}
+	// On a keep-alive connection that the server has closed, net/http repeats a GET and hides the failure.
+	if method == http.MethodGet && attempts.Load() > 1 {
+		reply.Err = errors.New("the connection was lost, and net/http repeated the request")
 		return reply
 	}
 	reply.Status, reply.Body = answer.StatusCode, raw

@@ -1,6 +1,9 @@
 package clustertest
 
 import (
+	"context"
+	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -43,7 +46,7 @@ func TestChaosPasses(t *testing.T) {
 			t.Errorf("%v: got counts %+v, want at least 5 successes", Kind(k), c)
 		}
 	}
-	for _, text := range []string{"seed 1", "lost ", "stale uses ", "linearisable ", "yes"} {
+	for _, text := range []string{"seed 1", "lost ", "stale uses ", "linearizable ", "yes"} {
 		if !strings.Contains(r.String(), text) {
 			t.Errorf("the table has no %q", text)
 		}
@@ -55,18 +58,23 @@ func TestChaosFindsBugs(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	t.Parallel()
-	tests := []struct {
+	type test struct {
 		bug    string
 		faults []Fault
 		found  func(r *Report) bool
-	}{
+	}
+	tests := []test{
 		{bugStaleLease, []Fault{IsolateFollower}, func(r *Report) bool { return len(r.Stale) > 0 && r.Fence == "Illegal" }},
-		{bugLazy, []Fault{KillLeader}, func(r *Report) bool { return len(r.Lost) > 0 && !r.Linearizable() }},
+		{bugLazy, []Fault{KillLeader}, func(r *Report) bool { return len(r.Lost) > 0 && r.Linearizable() == "no" }},
 		{bugFalseNo, []Fault{PauseFollower}, func(r *Report) bool { return r.Denials == porcupine.Illegal }},
-		{bugDouble, []Fault{PauseFollower}, func(r *Report) bool { return !r.Linearizable() }},
+		{bugDouble, []Fault{PauseFollower}, func(r *Report) bool { return r.Linearizable() == "no" }},
 		{bugDiverge, []Fault{PauseFollower}, func(r *Report) bool {
 			return slices.ContainsFunc(r.Failures, func(err error) bool { return strings.Contains(err.Error(), "differ at index") })
 		}},
+	}
+	if !testenv.Quick() {
+		staleRead := func(r *Report) bool { return r.Secrets == porcupine.Illegal }
+		tests = append(tests, test{bugLocalRead, []Fault{IsolateFollower}, staleRead})
 	}
 	for _, tt := range tests {
 		t.Run(tt.bug, func(t *testing.T) {
@@ -81,6 +89,58 @@ func TestChaosFindsBugs(t *testing.T) {
 			}
 			t.Error("the bug was not found")
 		})
+	}
+}
+
+// earlyRepeater is a cluster whose first revocation waits, and whose later ones return although the permission works.
+type earlyRepeater struct{ Cluster }
+
+func (earlyRepeater) Nodes() []*Node { return []*Node{{Name: "n1"}} }
+
+func (earlyRepeater) NewRevocable(context.Context, *Node, string) (Revocable, error) {
+	stored := false
+	revoke := func(ctx context.Context, _ *Node) Result {
+		if stored {
+			return Result{Outcome: OK}
+		}
+		stored = true
+		<-ctx.Done()
+		return Result{Outcome: Unknown}
+	}
+	return Revocable{Use: func(context.Context, *Node) Result { return Result{Outcome: OK} }, Revoke: revoke}, nil
+}
+
+func TestRepeatsFindEarlyConfirmation(t *testing.T) {
+	w := newWorkload(earlyRepeater{}, Options{Lease: 10 * time.Millisecond})
+	c := &client{workload: w, rng: rand.New(rand.NewPCG(1, 1))}
+	w.running.Go(func() { repeatRevocations(t.Context(), c) })
+	defer w.stop()
+
+	noError(t, eventually(t.Context(), func() error {
+		if w.repeats.Load() == 0 || len(CheckFence(w.history.Operations())) == 0 {
+			return errors.New("no use after a repeated revocation was found")
+		}
+		return nil
+	}))
+}
+
+// TestUnfinishedCheckFails sets each of porcupine's verdicts to Unknown in turn.
+func TestUnfinishedCheckFails(t *testing.T) {
+	var r Report
+	r.verifyHistory(nil)
+	noError(t, r.Err())
+
+	for _, verdict := range []*porcupine.CheckResult{&r.Fence, &r.Denials, &r.Versions, &r.Rights, &r.Secrets} {
+		*verdict = porcupine.Unknown
+		if r.Err() == nil {
+			t.Errorf("this report passes:\n%s", &r)
+		}
+
+		aboutLeases := verdict == &r.Fence || verdict == &r.Denials
+		if !aboutLeases && strings.Contains(r.String(), "yes") {
+			t.Errorf("this report claims linearizability:\n%s", &r)
+		}
+		*verdict = porcupine.Ok
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-const checkTimeout = 10 * time.Second
+const checkTimeout = time.Minute
 
 // parseHistory parses a compact history such as "revoke 10-20, encrypt 21-30". After an interval, "?" marks an unknown
 // outcome, "!" a rejection, and "=3" a value of 3.

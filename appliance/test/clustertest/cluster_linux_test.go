@@ -74,6 +74,11 @@ type Service interface {
 	// outcome Refused.
 	ReadGrant(ctx context.Context, n *Node, right string) Result
 	ReadVersion(ctx context.Context, n *Node, key string) Result
+	// WriteSecret and ReadSecret return the version of one secret. The first write creates version 1.
+	WriteSecret(ctx context.Context, n *Node) Result
+	ReadSecret(ctx context.Context, n *Node) Result
+	// NewRevocable creates a permission with the given name.
+	NewRevocable(ctx context.Context, n *Node, name string) (Revocable, error)
 }
 
 // Ciphertext is the result of an acknowledged encryption.

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/anishathalye/porcupine"
-
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -43,14 +41,14 @@ func startDaemon(t *testing.T) *daemonCluster {
 		}
 	})
 	c.node = &Node{Name: "n1", Network: network, Host: h, Disk: &Disk{}, Small: small, TokenDir: filepath.Join(c.dir, "token")}
-	args := []string{"dev", "--dir", c.dir, "--listen", h.Addr.String() + ":8443"}
+	args := []string{"dev", "--dir", c.dir, "--listen", h.Addr.String() + ":8443", "--vault"}
 	c.node.Process = NewProcess(t, Spec{
 		Name: "n1", Path: c.binary, Args: args, Host: h, Disk: c.node.Disk, Logs: t.TempDir(), Restarts: 20,
 	})
 	if err := c.node.Process.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	c.REST = &REST{Caller: NewCaller(c.roots(t), 5*time.Second), Admin: c.read(t, "owner.token")}
+	c.REST = &REST{Caller: NewCaller(c.roots(t), 5*time.Second), Admin: c.read(t, "owner.token"), Vault: c.read(t, "vault.token")}
 	t.Cleanup(c.Caller.Close)
 	return c
 }
@@ -125,9 +123,6 @@ func TestChaosOnARealNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("\n%s", r)
-	if r.Fence == porcupine.Unknown || r.Rights == porcupine.Unknown {
-		t.Error("the history has too many unknown outcomes to be judged")
-	}
 	if err := r.Err(); err != nil {
 		t.Error(err)
 	}

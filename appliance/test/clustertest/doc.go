@@ -1,5 +1,6 @@
 // Package clustertest runs clusters of real processes, injects faults and checks their invariants: no acknowledged
-// write is lost, no permission is honored after its revocation has returned, and administrative writes are linearizable.
+// write is lost, no permission is honored after its revocation has returned, and administrative writes and secret
+// reads are linearizable.
 //
 // # Parts
 //
@@ -7,8 +8,8 @@
 // affect clients. A Process supervises one program and can kill, stop, pause and resume it. A Disk intercepts a
 // process's fsync calls to slow, hang or fail them, and a SmallDisk can be filled. A History records each client call
 // with its time span and outcome. CheckFence, CheckVersions and CheckLost check a history quickly; FenceModel,
-// VersionModel and GrantModel check it independently with porcupine. Run combines these for any Cluster, drawing
-// clients and faults from one seed:
+// VersionModel and GrantModel check it independently with porcupine, in pieces (see checkInPieces). A check that does
+// not finish fails the run. Run combines these for any Cluster, drawing clients and faults from one seed:
 //
 //	r, err := clustertest.Run(ctx, cluster, clustertest.Options{Seed: 1, Duration: time.Minute, Log: t.Logf})
 //	fmt.Println(r)

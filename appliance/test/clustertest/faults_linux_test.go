@@ -66,15 +66,15 @@ func (f Fault) Possible(nodes []*Node) error {
 		return nil
 	}
 	switch f {
-	case KillLeader, KillAll, StopLeader, PauseLeader:
+	case KillLeader, KillAll, StopLeader, PauseLeader, RollingRestart:
 		return nil
 	case KillFollower, PauseFollower:
 		return several()
 	case IsolateLeader, IsolateFollower, CutOneWay, CutPair, Flapping, PeersDown, PacketLoss, CutLeaderLink:
 		return errors.Join(several(), each("Network", func(n *Node) bool { return n.Network != nil && n.Host != nil }))
-	case PausedDisks, StalledLeader, StalledData, StalledAudit:
+	case PausedDisks, StalledLeader, StalledData, StalledAudit, FullFollower:
 		return each("Volume", func(n *Node) bool { return n.Data != nil && n.Audit != nil })
-	case SlowDisk, HungDisk, SlowDisks:
+	case SlowDisk, HungDisk, SlowDisks, SlowLeader:
 		return each("Disk", func(n *Node) bool { return n.Disk != nil })
 	case FullDisk:
 		return each("Small disk", func(n *Node) bool { return n.Small != nil })
@@ -151,6 +151,12 @@ func (f Fault) place(rng *rand.Rand, nodes []*Node, leader *Node) injection {
 		return rollBack(follower, leader)
 	case SlowDisks:
 		return slowSyncs(nodes, time.Duration((1+amount)*float64(slowSync)))
+	case SlowLeader:
+		return slowSyncs([]*Node{leader}, slowLeaderSync+time.Duration(amount*float64(slowestLeaderSync-slowLeaderSync)))
+	case FullFollower:
+		return fillData(follower)
+	case RollingRestart:
+		return restartInTurn(nodes, func(ctx context.Context, n *Node) error { return n.Process.WaitReady(ctx) })
 	case PausedDisks:
 		return freeze(bothDisks, nodes...)
 	case StalledLeader:

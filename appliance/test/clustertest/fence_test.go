@@ -67,9 +67,9 @@ func staleUses(uses, revokes, grants []Operation) []StaleUse {
 	return found
 }
 
-// grantStep is a step of FenceModel. Each change to a grant is modeled as two steps with the same interval: after
-// "requested" both the old and the new state are legal, and after "reported" only the new one is. A register would be
-// too strict, because nodes may disagree while a revocation waits for its fence.
+// grantStep is a step of FenceModel. Each change to a grant is modeled as two steps: from its call on, it is
+// "requested" and both the old and the new state are legal, and after "reported" only the new one is. A register would
+// be too strict, because nodes may disagree while a revocation waits for its fence.
 type grantStep struct {
 	kind     Kind
 	reported bool
@@ -85,8 +85,7 @@ type grantState struct {
 // FenceModel is the porcupine model of grants. An unavailable node does not violate the model. A node that denies an
 // active grant with no revocation in progress does.
 var FenceModel = porcupine.Model{
-	Partition: func(history []porcupine.Operation) [][]porcupine.Operation { return partition(history) },
-	Init:      func() any { return grantState{given: true} },
+	Init: func() any { return grantState{given: true} },
 	Step: func(state, input, _ any) (bool, any) {
 		s, step := state.(grantState), input.(grantStep)
 		switch {
@@ -113,52 +112,24 @@ var FenceModel = porcupine.Model{
 		}
 		return true, s
 	},
-	DescribeOperation: func(input, _ any) string {
-		step := input.(grantStep)
-		switch {
-		case step.reported:
-			return step.kind.String() + " reported"
-		case step.denied:
-			return step.kind.String() + " denied"
-		default:
-			return step.kind.String()
-		}
-	},
-}
-
-// partition splits a history by the object in its metadata, because each grant and key can be checked for
-// linearizability independently.
-func partition(history []porcupine.Operation) [][]porcupine.Operation {
-	split := map[any][]porcupine.Operation{}
-	for _, op := range history {
-		split[op.Metadata] = append(split[op.Metadata], op)
-	}
-	var parts [][]porcupine.Operation
-	for _, part := range split {
-		parts = append(parts, part)
-	}
-	return parts
 }
 
 // CheckFenceModel checks the same property as CheckFence using FenceModel. It considers only successful uses, and
 // returns Ok, Illegal, or Unknown on timeout.
 func CheckFenceModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(FenceModel, fenceOperations(ops, false), timeout)
+	return checkInPieces(FenceModel, fenceOperations(ops, false), timeout)
 }
 
 // CheckDenialModel uses FenceModel to check that no node denies an active grant.
 func CheckDenialModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(FenceModel, fenceOperations(ops, true), timeout)
+	return checkInPieces(FenceModel, fenceOperations(ops, true), timeout)
 }
 
 // fenceOperations returns the grant changes together with either the successful or the denied uses.
 func fenceOperations(ops []Operation, denied bool) []porcupine.Operation {
 	var history []porcupine.Operation
-	add := func(op Operation, step grantStep) {
-		history = append(history, porcupine.Operation{
-			ClientId: op.Client, Input: step, Call: op.Call, Return: op.returned(), Metadata: op.Object,
-		})
-	}
+	add := func(op Operation, step grantStep) { history = append(history, entry(op, step)) }
+
 	for _, op := range ops {
 		switch {
 		case op.Kind.use() && op.Outcome == OK && !denied:
@@ -172,7 +143,7 @@ func fenceOperations(ops []Operation, denied bool) []porcupine.Operation {
 			// The grant may be active from this point on, and may never be reported.
 			add(op, grantStep{kind: op.Kind})
 		case op.Kind == Grant && op.Outcome == OK, op.Kind == Revoke && op.Outcome == OK:
-			add(op, grantStep{kind: op.Kind})
+			history = append(history, announcement(op, grantStep{kind: op.Kind}))
 			add(op, grantStep{kind: op.Kind, reported: true})
 		}
 		// A revocation with an unknown outcome forbids no use, because it may never take effect.

@@ -15,7 +15,7 @@ type Kind uint8
 
 // Encrypt and Decrypt use a grant, Revoke and Grant change it, and ReadGrant reads it. Rotate creates the next version
 // of a key, and ReadVersion reads the version number. Create creates a uniquely named object. Open decrypts data that
-// was encrypted under a key version.
+// was encrypted under a key version. WriteSecret creates the next version of a secret, and ReadSecret reads it.
 const (
 	Encrypt Kind = iota + 1
 	Decrypt
@@ -26,12 +26,14 @@ const (
 	ReadVersion
 	Create
 	Open
+	WriteSecret
+	ReadSecret
 )
 
 // kinds holds the name of each Kind, in report order.
 var kinds = []string{
 	Encrypt: "encrypt", Decrypt: "decrypt", Revoke: "revoke", Grant: "re-grant", ReadGrant: "read right", Rotate: "rotate",
-	ReadVersion: "read version", Create: "create", Open: "open",
+	ReadVersion: "read version", Create: "create", Open: "open", WriteSecret: "write secret", ReadSecret: "read secret",
 }
 
 func (k Kind) String() string {
@@ -80,8 +82,7 @@ type Operation struct {
 	Call    int64   `json:"call"`
 	Return  int64   `json:"return"`
 	Outcome Outcome `json:"outcome"`
-	// Value is the key version for Rotate, ReadVersion and Open. For ReadGrant it is 1 if the grant is active and 0 if
-	// it is revoked.
+	// Value is the version of the key or secret. For ReadGrant it is 1 if the grant is active and 0 if it is revoked.
 	Value  uint64 `json:"value,omitempty"`
 	Detail string `json:"detail,omitempty"` // status and problem code
 }

@@ -82,67 +82,95 @@ func checkVersions(ops []Operation) error {
 	return nil
 }
 
-// VersionModel is the porcupine model of key versions: a counter with increment-and-get. Data encrypted under a version
-// decrypts on every node once the version exists, and not before.
+// counter is the state of VersionModel.
+type counter struct {
+	version uint64
+	pending uint64 // increments with an unknown outcome that have not taken effect
+}
+
+// reach lets pending increments take effect until the counter has the given version, if that is possible.
+func (c counter) reach(version uint64) (bool, counter) {
+	if version < c.version || version > c.version+c.pending {
+		return false, c
+	}
+	return true, counter{version: version, pending: c.version + c.pending - version}
+}
+
+// VersionModel is the porcupine model of the versions of a key or secret: a counter with increment-and-get. Data
+// encrypted under a version decrypts on every node once the version exists, and not before.
 var VersionModel = porcupine.Model{
-	Partition: partition,
-	Init:      func() any { return uint64(1) },
-	Step: func(state, input, output any) (bool, any) {
-		version, op := state.(uint64), output.(Operation)
-		switch input.(Kind) {
-		case Rotate:
-			version++
-		case Open:
-			return (op.Value <= version) == (op.Outcome == OK), version
+	Init: func() any { return counter{version: 1} },
+	Step: func(state, input, _ any) (bool, any) {
+		c, op := state.(counter), input.(Operation)
+		switch {
+		case op.Outcome == Unknown:
+			c.pending++
+			return true, c
+		case op.Kind == Rotate || op.Kind == WriteSecret:
+			legal, next := c.reach(op.Value - 1)
+			next.version++
+			return legal, next
+		case op.Kind == Open && op.Outcome == OK:
+			return c.reach(max(c.version, op.Value))
+		case op.Kind == Open:
+			return op.Value > c.version, c
 		default:
+			return c.reach(op.Value)
 		}
-		return op.Outcome == Unknown || op.Value == version, version
 	},
-	DescribeOperation: func(_, output any) string { return output.(Operation).String() },
 }
 
 // CheckVersionModel uses VersionModel to check the same property as CheckVersions, and also that ciphertexts decrypt.
-// It returns Ok, Illegal, or Unknown on timeout, which happens if many outcomes are unknown.
 func CheckVersionModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
-	return check(VersionModel, ops, timeout, Rotate, ReadVersion, Open)
+	return checkInPieces(VersionModel, entries(ops, Rotate, ReadVersion, Open), timeout)
 }
 
-// GrantModel is the porcupine model of grants in the replicated state: a register written by Grant and Revoke.
-// FenceModel covers how nodes enforce a grant.
+// CheckSecretModel checks that the writes and reads of secrets are linearizable.
+func CheckSecretModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
+	return checkInPieces(VersionModel, entries(ops, WriteSecret, ReadSecret), timeout)
+}
+
+// GrantModel is the porcupine model of grants in the replicated state: a register written by Grant and Revoke. Its
+// state counts the changes with an unknown outcome that have not taken effect. FenceModel covers how nodes enforce a
+// grant.
 var GrantModel = porcupine.Model{
-	Partition: partition,
-	Init:      func() any { return true },
-	Step: func(state, input, output any) (bool, any) {
-		switch op := output.(Operation); input.(Kind) {
-		case Grant:
-			return true, true
-		case Revoke:
-			return true, false
-		default:
-			return (op.Value == 1) == state.(bool), state
+	Init: func() any { return grantState{given: true} },
+	Step: func(state, input, _ any) (bool, any) {
+		s, op := state.(grantState), input.(Operation)
+		readGiven := op.Value == 1
+		switch {
+		case op.Outcome == Unknown && op.Kind == Grant:
+			s.grants++
+		case op.Outcome == Unknown:
+			s.revokes++
+		case op.Kind != ReadGrant:
+			s.given = op.Kind == Grant
+		case readGiven && !s.given:
+			s.given = true
+			s.grants--
+		case !readGiven && s.given:
+			s.given = false
+			s.revokes--
 		}
+		return s.grants >= 0 && s.revokes >= 0, s
 	},
-	DescribeOperation: func(_, output any) string { return output.(Operation).String() },
 }
 
 // CheckGrantModel checks that grant changes and strict reads are linearizable.
 func CheckGrantModel(ops []Operation, timeout time.Duration) porcupine.CheckResult {
-	return check(GrantModel, ops, timeout, Grant, Revoke, ReadGrant)
+	return checkInPieces(GrantModel, entries(ops, Grant, Revoke, ReadGrant), timeout)
 }
 
-// check runs porcupine on the operations of the given kinds. It skips refused operations and failed reads, which carry
-// no information, but keeps failed decryptions.
-func check(model porcupine.Model, ops []Operation, timeout time.Duration, of ...Kind) porcupine.CheckResult {
+// entries returns the operations of the given kinds. It skips refused operations and failed reads, which carry no
+// information, but keeps denied decryptions.
+func entries(ops []Operation, of ...Kind) []porcupine.Operation {
 	var history []porcupine.Operation
 	for _, op := range ops {
-		read := op.Kind == ReadGrant || op.Kind == ReadVersion || op.Kind == Open
+		read := op.Kind == ReadGrant || op.Kind == ReadVersion || op.Kind == ReadSecret || op.Kind == Open
 		told := op.Outcome == OK || op.Outcome == Unknown && !read || op.Kind == Open && op.denied()
-		if !slices.Contains(of, op.Kind) || !told {
-			continue
+		if told && slices.Contains(of, op.Kind) {
+			history = append(history, entry(op, op))
 		}
-		history = append(history, porcupine.Operation{
-			ClientId: op.Client, Input: op.Kind, Output: op, Call: op.Call, Return: op.returned(), Metadata: op.Object,
-		})
 	}
-	return porcupine.CheckOperationsTimeout(model, history, timeout)
+	return history
 }

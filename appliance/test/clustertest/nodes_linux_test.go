@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/anishathalye/porcupine"
-
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/test/programs"
 	"cryptoserve/tools/dev/testenv"
@@ -28,8 +26,8 @@ type realCluster struct {
 	dirs    []string
 	binary  string
 	timeout time.Duration // of each request
-	// adapters makes the nodes serve the Vault-compatible API and KMIP.
-	adapters bool
+	// vault makes the nodes serve the Vault-compatible API, and adapters KMIP as well.
+	vault, adapters bool
 }
 
 // clientTimeout is how long released clients wait. A revocation may take a whole lease.
@@ -136,8 +134,11 @@ func (c *realCluster) args(dir string, n *Node, code string) []string {
 		"dev", "--dir", dir, "--listen", n.Host.Addr.String() + ":8443", "--cluster", n.Host.Addr.String() + ":8444", "--name", n.Name,
 		"--log-level", "info",
 	}
+	if c.vault || c.adapters {
+		args = append(args, "--vault")
+	}
 	if c.adapters {
-		args = append(args, "--vault", "--kmip", kmipAddress(n))
+		args = append(args, "--kmip", kmipAddress(n))
 	}
 	if code != "" {
 		args = append(args, "--join", code)
@@ -156,6 +157,9 @@ func (c *realCluster) bootstrap(t testing.TB, more ...string) {
 	}
 	one := &daemonCluster{dir: c.dirs[0]}
 	c.REST = &REST{Caller: NewCaller(one.roots(t), c.timeout), Admin: one.read(t, "owner.token")}
+	if c.vault {
+		c.Vault = one.read(t, "vault.token")
+	}
 	t.Cleanup(c.Caller.Close)
 }
 
@@ -305,7 +309,10 @@ func (c *realCluster) VerifyAudit(ctx context.Context) error {
 func TestChaosOnARealCluster(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
-	c := startCluster(t, 3)
+	c := prepareCluster(t, 3)
+	c.vault = true
+	c.start(t)
+
 	r, err := Run(context.Background(), c, Options{
 		Seed: *seed, Duration: time.Duration(*minutes * float64(time.Minute)), Lease: 2 * time.Second, Log: t.Logf, Artifacts: t.TempDir(),
 	})
@@ -315,8 +322,5 @@ func TestChaosOnARealCluster(t *testing.T) {
 	t.Logf("\n%s", r)
 	if err := r.Err(); err != nil {
 		t.Error(err)
-	}
-	if r.Fence != porcupine.Ok {
-		t.Errorf("the fence was judged %v", r.Fence)
 	}
 }

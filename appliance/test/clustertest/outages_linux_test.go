@@ -8,27 +8,34 @@ import (
 	"time"
 )
 
-// These faults of the storage and the network need the timings of an installed node.
+// These faults need the timings of an installed node.
 const (
-	SlowDisks     Fault = "slow syncs everywhere"
-	PausedDisks   Fault = "freeze all disks"
-	StalledLeader Fault = "freeze leader's data"
-	StalledData   Fault = "freeze follower's data"
-	StalledAudit  Fault = "freeze an audit disk"
-	PeersDown     Fault = "peer network down"
-	PacketLoss    Fault = "packet loss"
-	CutLeaderLink Fault = "partial partition"
+	SlowDisks      Fault = "slow syncs everywhere"
+	SlowLeader     Fault = "slow syncs on the leader"
+	FullFollower   Fault = "fill follower's data"
+	RollingRestart Fault = "rolling restart"
+	PausedDisks    Fault = "freeze all disks"
+	StalledLeader  Fault = "freeze leader's data"
+	StalledData    Fault = "freeze follower's data"
+	StalledAudit   Fault = "freeze an audit disk"
+	PeersDown      Fault = "peer network down"
+	PacketLoss     Fault = "packet loss"
+	CutLeaderLink  Fault = "partial partition"
 )
 
 const (
 	slowSync = 300 * time.Millisecond // SlowDisks delays each sync by up to twice as much
+	// SlowLeader delays each sync by a time between these.
+	slowLeaderSync    = time.Second
+	slowestLeaderSync = 1800 * time.Millisecond
+
 	lossRate = 0.2
 )
 
 // Outages lists faults under which no process may end by itself.
 var Outages = []Fault{
 	SlowDisks, PausedDisks, StalledLeader, StalledData, StalledAudit, PeersDown, PacketLoss, CutLeaderLink,
-	IsolateLeader, IsolateFollower, KillLeader, StopLeader,
+	IsolateLeader, IsolateFollower, KillLeader, StopLeader, LostToken, SlowLeader, FullFollower, RollingRestart,
 }
 
 // onEach returns an injection that applies the same fault to several nodes.
@@ -67,6 +74,30 @@ func freeze(disks func(*Node) []*Volume, nodes ...*Node) injection {
 	return onEach(nodes,
 		func(n *Node) error { return forEach(disks(n), (*Volume).Freeze) },
 		func(n *Node) error { return forEach(disks(n), (*Volume).Thaw) })
+}
+
+func fillData(n *Node) injection {
+	return injection{[]*Node{n}, n.Data.Fill, func(context.Context) error { return n.Data.Free() }}
+}
+
+// restartInTurn stops and starts one node after the other, and calls await before it goes on.
+func restartInTurn(nodes []*Node, await func(context.Context, *Node) error) injection {
+	restart := func(n *Node) error {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout+restartTimeout)
+		defer cancel()
+
+		if n.Process.PID() == 0 {
+			return fmt.Errorf("%s is not running", n.Name)
+		}
+		if err := n.Process.Stop(ctx); err != nil {
+			return err
+		}
+		if err := n.Process.Launch(); err != nil {
+			return err
+		}
+		return await(ctx, n)
+	}
+	return onEach(nodes, restart, func(*Node) error { return nil })
 }
 
 // dropPackets drops a random share of the packets between the given nodes, in each direction.

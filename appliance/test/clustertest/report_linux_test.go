@@ -23,12 +23,16 @@ type Report struct {
 	Counts   map[Kind]*Count
 	// Checked is the number of ciphertexts and grants that were verified on every node.
 	Checked int
-	Lost    []string
-	Stale   []StaleUse
-	// Fence, Denials, Versions and Rights are porcupine's verdicts, or Unknown if it timed out. NotLinearisable is the
-	// verdict of CheckVersions, which always reaches one.
-	Fence, Denials, Versions, Rights porcupine.CheckResult
-	NotLinearisable                  error
+	// Incomplete means that an error interrupted that verification.
+	Incomplete bool
+	Lost       []string
+	Stale      []StaleUse
+	// Repeats is the number of revocations that were confirmed after an abandoned attempt.
+	Repeats int64
+	// Fence, Denials, Versions, Rights and Secrets are porcupine's verdicts, or Unknown if it timed out. Only Ok passes.
+	Fence, Denials, Versions, Rights, Secrets porcupine.CheckResult
+	// NotLinearizable is the verdict of CheckVersions, which always reaches one.
+	NotLinearizable error
 	// Failures lists other violations: diverged states, audit chains that fail verification, and wrong plaintexts.
 	Failures []error
 
@@ -50,9 +54,14 @@ func (r *Report) verify(ctx context.Context, c Cluster, w *workload) {
 	}
 	var err error
 	if r.Lost, err = CheckLost(ctx, c, w.ciphertexts, w.created); err != nil {
+		r.Incomplete = true
 		r.Failures = append(r.Failures, err)
 	}
 	r.Checked = len(w.ciphertexts) + len(w.created)
+	r.Repeats = w.repeats.Load()
+	if err := w.readFinalSecret(ctx); err != nil {
+		r.Failures = append(r.Failures, err)
+	}
 	if err := c.VerifyAudit(ctx); err != nil {
 		r.Failures = append(r.Failures, err)
 	}
@@ -65,11 +74,12 @@ func (r *Report) verify(ctx context.Context, c Cluster, w *workload) {
 func (r *Report) verifyHistory(ops []Operation) {
 	r.Counts = count(ops)
 	r.Stale = CheckFence(ops)
-	r.NotLinearisable = CheckVersions(ops)
+	r.NotLinearizable = CheckVersions(ops)
 	r.Fence = CheckFenceModel(ops, modelTimeout)
 	r.Denials = CheckDenialModel(ops, modelTimeout)
 	r.Versions = CheckVersionModel(ops, modelTimeout)
 	r.Rights = CheckGrantModel(ops, modelTimeout)
+	r.Secrets = CheckSecretModel(ops, modelTimeout)
 }
 
 func count(ops []Operation) map[Kind]*Count {
@@ -100,9 +110,16 @@ func count(ops []Operation) map[Kind]*Count {
 	return counts
 }
 
-// Linearizable reports whether key versions and grants were linearizable.
-func (r *Report) Linearizable() bool {
-	return r.NotLinearisable == nil && r.Versions != porcupine.Illegal && r.Rights != porcupine.Illegal
+// Linearizable returns "yes" or "no" for key versions, grants and secrets, or "unknown" if a check did not finish.
+func (r *Report) Linearizable() string {
+	switch verdict := worstVerdict(r.Versions, r.Rights, r.Secrets); {
+	case verdict == porcupine.Illegal || r.NotLinearizable != nil:
+		return "no"
+	case verdict == porcupine.Ok:
+		return "yes"
+	default:
+		return "unknown"
+	}
 }
 
 // Err returns the first few violations of each kind as one error, or nil if there are none.
@@ -120,15 +137,21 @@ func (r *Report) Err() error {
 	if r.Denials == porcupine.Illegal {
 		failed = append(failed, errors.New("a node said that there is no right when there was one"))
 	}
-	if r.NotLinearisable != nil {
-		failed = append(failed, fmt.Errorf("key versions are not linearisable: %w", r.NotLinearisable))
+	if r.NotLinearizable != nil {
+		failed = append(failed, fmt.Errorf("key versions are not linearizable: %w", r.NotLinearizable))
 	}
-	if r.Versions == porcupine.Illegal && r.NotLinearisable == nil {
-		failed = append(failed, errors.New("key versions are not linearisable: a node did not open what another had encrypted, or the scan "+
+	if r.Versions == porcupine.Illegal && r.NotLinearizable == nil {
+		failed = append(failed, errors.New("key versions are not linearizable: a node did not open what another had encrypted, or the scan "+
 			"and the model differ"))
 	}
 	if r.Rights == porcupine.Illegal {
-		failed = append(failed, errors.New("rights are not linearisable"))
+		failed = append(failed, errors.New("rights are not linearizable"))
+	}
+	if r.Secrets == porcupine.Illegal {
+		failed = append(failed, errors.New("secret reads and writes are not linearizable"))
+	}
+	if worstVerdict(r.Fence, r.Denials, r.Versions, r.Rights, r.Secrets) == porcupine.Unknown {
+		failed = append(failed, errors.New("porcupine did not finish, so the history is unchecked"))
 	}
 	if len(failed) == 0 {
 		return nil
@@ -170,13 +193,14 @@ func (r *Report) String() string {
 	for _, detail := range slices.Sorted(maps.Keys(why)) {
 		fmt.Fprintf(t, "%s\t%d\n", detail, why[detail])
 	}
-	fmt.Fprintf(t, "\nlost\t%d\tof %d acknowledged, each on every node\n", len(r.Lost), r.Checked)
-	fmt.Fprintf(t, "stale uses\t%d\tporcupine: %s, denials %s\n", len(r.Stale), r.Fence, r.Denials)
-	linearisable := "no"
-	if r.Linearizable() {
-		linearisable = "yes"
+	coverage := "each on every node"
+	if r.Incomplete {
+		coverage = "but not all could be checked"
 	}
-	fmt.Fprintf(t, "linearisable\t%s\tporcupine: versions %s, rights %s\n", linearisable, r.Versions, r.Rights)
+	fmt.Fprintf(t, "\nlost\t%d\tof %d acknowledged, %s\n", len(r.Lost), r.Checked, coverage)
+	fmt.Fprintf(t, "stale uses\t%d\tporcupine: %s, denials %s\n", len(r.Stale), r.Fence, r.Denials)
+	fmt.Fprintf(t, "repeated revocations\t%d\tconfirmed after an abandoned attempt\n", r.Repeats)
+	fmt.Fprintf(t, "linearizable\t%s\tporcupine: versions %s, rights %s, secrets %s\n", r.Linearizable(), r.Versions, r.Rights, r.Secrets)
 	fmt.Fprintf(t, "digests, audit, plaintexts\t%d wrong\t\n", len(r.Failures))
 	if err := t.Flush(); err != nil {
 		return err.Error()

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"cryptoserve/api/wire"
 )
@@ -21,6 +22,10 @@ type REST struct {
 	Caller *Caller
 	// Admin is the session token of a user with all permissions in the tenant.
 	Admin string
+	// Vault is the token of 'dev --vault'.
+	Vault string
+
+	revocables atomic.Int64
 
 	mu     sync.Mutex
 	rights map[string]*restGrant
@@ -88,9 +93,14 @@ func (s *REST) NewKey(ctx context.Context, n *Node) (string, error) {
 // Create creates the context and both applications of a grant. The grant exists once all three do.
 func (s *REST) Create(ctx context.Context, n *Node, name string) Result {
 	s.mu.Lock()
-	right := &restGrant{kind: grantKind(s.made) % rightKinds}
+	kind := grantKind(s.made) % rightKinds
 	s.made++
 	s.mu.Unlock()
+	return s.create(ctx, n, name, kind)
+}
+
+func (s *REST) create(ctx context.Context, n *Node, name string, kind grantKind) Result {
+	right := &restGrant{kind: kind}
 	made, a := created[wire.Context](ctx, s, n, contexts, wire.CreateContextRequest{Name: name})
 	if a.Outcome != OK {
 		return a

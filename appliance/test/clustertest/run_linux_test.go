@@ -32,6 +32,8 @@ type Options struct {
 	Users, Rights, Keys int
 	// ProbeRevocations makes a client try each revoked grant on every node as soon as the revocation has returned.
 	ProbeRevocations bool
+	// NoRepeats leaves out the clients that abandon a revocation and repeat it.
+	NoRepeats bool
 	// Steps are operator actions, such as those of an upgrade. They run between faults, spread evenly over Duration.
 	Steps []func()
 	// Artifacts is where the history is saved if a check fails. If it is empty, the history is not saved.
@@ -42,11 +44,10 @@ type Options struct {
 
 const (
 	settleTimeout = 60 * time.Second
-	// rightLife is how long a grant is used before it is replaced, which keeps each grant's history short enough to
-	// check.
+	// rightLife is how long a grant is used before it is replaced.
 	rightLife = 20 * time.Second
-	// modelTimeout limits porcupine's search. The scan-based checks do not depend on it.
-	modelTimeout = 30 * time.Second
+	// modelTimeout limits porcupine's search in one piece of a history, which usually takes microseconds.
+	modelTimeout = 2 * time.Minute
 )
 
 func (o Options) withDefaults(nodes []*Node) (Options, error) {
@@ -97,7 +98,7 @@ func Run(ctx context.Context, c Cluster, o Options) (*Report, error) {
 	if err := w.prepare(ctx); err != nil {
 		return nil, fmt.Errorf("prepare the chaos: %w", err)
 	}
-	exits := exitsOf(c)
+	exits := exitsOf(c.Nodes())
 	w.start(ctx)
 	report.Injected, err = injectAll(ctx, c, o, w.history)
 	// The cluster must recover while the clients are still running.
@@ -109,7 +110,7 @@ func Run(ctx context.Context, c Cluster, o Options) (*Report, error) {
 	if err != nil {
 		return report, errors.Join(err, o.save(w.history))
 	}
-	for name, n := range exitsOf(c) {
+	for name, n := range exitsOf(c.Nodes()) {
 		if n -= exits[name]; n > 0 {
 			report.Exits += n
 		}
@@ -128,9 +129,9 @@ func (o Options) save(h *History) error {
 	return h.Save(filepath.Join(o.Artifacts, fmt.Sprintf("history-%d.json", o.Seed)))
 }
 
-func exitsOf(c Cluster) map[string]int {
+func exitsOf(nodes []*Node) map[string]int {
 	exits := map[string]int{}
-	for _, n := range c.Nodes() {
+	for _, n := range nodes {
 		exits[n.Name] = n.Process.Exits()
 	}
 	return exits

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/anishathalye/porcupine"
-
 	"cryptoserve/api/wire"
 	"cryptoserve/cluster/fence"
 	"cryptoserve/engine/record/command"
@@ -46,9 +44,10 @@ func TestChaos(t *testing.T) {
 
 func testOutages(t *testing.T) {
 	c := prepareInstalledCluster(t, mountVolumes)
+	c.vault = true
 	c.start(t)
 
-	runOutages(t, c)
+	runOutages(t, c, Options{})
 	noError(t, forEach(c.nodes, neverExited))
 }
 
@@ -59,6 +58,7 @@ func testOutagesDuringUpgrade(t *testing.T) {
 	noError(t, err)
 
 	c := prepareInstalledCluster(t, mountVolumes)
+	c.vault = true
 	for _, n := range c.nodes {
 		n.Process.SetPath(released)
 	}
@@ -77,10 +77,12 @@ func testOutagesDuringUpgrade(t *testing.T) {
 	}
 
 	upgrade(c.nodes[0])
-	runOutages(t, c,
+	// The release confirms a repeated revocation without waiting for the other nodes.
+	runOutages(t, c, Options{NoRepeats: true, Steps: []func(){
 		func() { upgrade(c.nodes[1]) },
 		func() { upgrade(c.nodes[2]) },
-		func() { finalizeAmidFaults(t, c) })
+		func() { finalizeAmidFaults(t, c) },
+	}})
 
 	for _, n := range c.nodes {
 		if exits := n.Process.Exits() - releaseExits[n]; exits > 0 {
@@ -113,14 +115,15 @@ func finalizeAmidFaults(t *testing.T, c *realCluster) {
 	noError(t, partition.undo(ctx))
 }
 
-// runOutages injects each of Outages at least once, and checks the cluster's invariants.
-func runOutages(t *testing.T, c *realCluster, steps ...func()) {
+// runOutages injects each of Outages at least once, and checks the cluster's invariants. It uses only the
+// options Steps and NoRepeats.
+func runOutages(t *testing.T, c *realCluster, o Options) {
 	duration := time.Duration(*minutes * float64(time.Minute))
 	ctx, cancel := context.WithTimeout(t.Context(), duration+15*time.Minute) // in case the cluster never settles
 	defer cancel()
 
 	r, err := Run(ctx, c, Options{
-		Seed: *seed, Duration: duration, Faults: Outages, LeastFaults: len(Outages), Steps: steps,
+		Seed: *seed, Duration: duration, Faults: Outages, LeastFaults: len(Outages), Steps: o.Steps, NoRepeats: o.NoRepeats,
 		Lease: fence.Lease, Quiet: 5 * time.Second, Users: 1, LeastCalls: 1, ProbeRevocations: true,
 		Log: t.Logf, Artifacts: logDir(t),
 	})
@@ -128,8 +131,8 @@ func runOutages(t *testing.T, c *realCluster, steps ...func()) {
 	t.Logf("\n%s", r)
 
 	noError(t, r.Err())
-	if r.Fence != porcupine.Ok {
-		t.Errorf("the fence was judged %v", r.Fence)
+	if !o.NoRepeats && r.Repeats == 0 {
+		t.Error("no revocation was abandoned and then confirmed")
 	}
 }
 

@@ -71,13 +71,14 @@ type toy struct {
 
 // These are the deliberate bugs. A stale lease never expires, as if heartbeats renewed it. A lazy leader responds
 // before a write is durable. A double leader creates two versions for one slow rotation. A false denial comes from a
-// follower that does not ask the leader whether a grant was restored.
+// follower that does not ask the leader whether a grant was restored. A local read of the secret skips the leader.
 const (
 	bugStaleLease = "stale lease"
 	bugLazy       = "lazy"
 	bugDouble     = "double"
 	bugDiverge    = "diverge"
 	bugFalseNo    = "false no"
+	bugLocalRead  = "local read"
 )
 
 type toyState struct {
@@ -235,7 +236,8 @@ func (t *toy) handle(q toyRequest) (toyResponse, int) {
 		state := toyState{t.state.Index, maps.Clone(t.state.Rights), maps.Clone(t.state.Keys)}
 		return toyResponse{State: &state}, http.StatusOK
 	}
-	if t.leader != "" {
+	local := t.bug == bugLocalRead && q.Op == "read version" && q.Object == secretName
+	if t.leader != "" && !local {
 		a, status := t.ask(q)
 		if status == 0 {
 			status = http.StatusServiceUnavailable
@@ -498,6 +500,21 @@ func (c *toyCluster) ReadGrant(ctx context.Context, n *Node, right string) Resul
 }
 func (c *toyCluster) ReadVersion(ctx context.Context, n *Node, key string) Result {
 	return c.object(ctx, n, "read version", key)
+}
+
+func (c *toyCluster) WriteSecret(ctx context.Context, n *Node) Result {
+	return c.Rotate(ctx, n, secretName)
+}
+
+func (c *toyCluster) ReadSecret(ctx context.Context, n *Node) Result {
+	return c.ReadVersion(ctx, n, secretName)
+}
+
+func (c *toyCluster) NewRevocable(ctx context.Context, n *Node, name string) (Revocable, error) {
+	if a := c.Create(ctx, n, name); a.Outcome != OK {
+		return Revocable{}, errors.New(a.Detail)
+	}
+	return revocableGrant(c, name), nil
 }
 
 func (c *toyCluster) Encrypt(ctx context.Context, n *Node, right string) (Ciphertext, Result) {

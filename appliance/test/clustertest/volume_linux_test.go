@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -78,6 +79,36 @@ func releaseAtExit(tb testing.TB, root *os.File) {
 // Freeze blocks all writes until Thaw. The test itself must not write to the volume meanwhile.
 func (v *Volume) Freeze() error {
 	return os.NewSyscallError("FIFREEZE", unix.IoctlSetInt(int(v.root.Fd()), ioctlFreeze, 0))
+}
+
+const fillerName = "filler"
+
+// Fill allocates all free blocks, without writing to them.
+func (v *Volume) Fill() error {
+	filler, err := unix.Openat(int(v.root.Fd()), fillerName, unix.O_WRONLY|unix.O_CREAT|unix.O_CLOEXEC, 0o600)
+	if err != nil {
+		return os.NewSyscallError("openat", err)
+	}
+	defer unix.Close(filler)
+
+	const blockBytes = 4096
+	var offset int64
+	for size := int64(volumeBytes); size >= blockBytes; {
+		switch err := unix.Fallocate(filler, 0, offset, size); {
+		case err == nil:
+			offset += size
+		case errors.Is(err, unix.ENOSPC):
+			size /= 2
+		case !errors.Is(err, unix.EINTR):
+			return os.NewSyscallError("fallocate", err)
+		}
+	}
+	return nil
+}
+
+// Free fails unless the volume was filled.
+func (v *Volume) Free() error {
+	return os.NewSyscallError("unlinkat", unix.Unlinkat(int(v.root.Fd()), fillerName, 0))
 }
 
 // Thaw fails unless the volume was frozen.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,7 @@ type workload struct {
 	end     chan struct{}
 	running sync.WaitGroup
 	active  []*slot
+	repeats atomic.Int64 // see Report.Repeats
 
 	keysMu sync.Mutex
 	keys   []string
@@ -41,7 +43,7 @@ func newWorkload(c Cluster, o Options) *workload {
 	return &workload{cluster: c, options: o, history: NewHistory(), end: make(chan struct{})}
 }
 
-// prepare creates the keys and initial grants while the cluster is healthy.
+// prepare creates the keys, the initial grants and the secret while the cluster is healthy.
 func (w *workload) prepare(ctx context.Context) error {
 	if err := w.cluster.Settle(ctx); err != nil {
 		return err
@@ -60,6 +62,9 @@ func (w *workload) prepare(ctx context.Context) error {
 			return fmt.Errorf("create %s at %s: %s %s", name, n.Name, a.Outcome, a.Detail)
 		}
 		w.active = append(w.active, &slot{right: name})
+	}
+	if a := w.cluster.WriteSecret(ctx, w.cluster.Nodes()[0]); a.Outcome != OK {
+		return fmt.Errorf("create the secret: %s %s", a.Outcome, a.Detail)
 	}
 	return nil
 }
@@ -97,6 +102,7 @@ func (w *workload) start(ctx context.Context) {
 		for range w.options.Users {
 			begin(func(ctx context.Context, c *client) { c.use(ctx, n) })
 		}
+		begin(func(ctx context.Context, c *client) { c.readSecrets(ctx, n) })
 	}
 	for _, s := range w.active {
 		begin(func(ctx context.Context, c *client) { c.revokeAndGrant(ctx, s) })
@@ -107,6 +113,11 @@ func (w *workload) start(ctx context.Context) {
 	begin(creates)
 	begin(reads)
 	begin(reads)
+	begin(writeSecrets)
+	if !w.options.NoRepeats {
+		begin(repeatRevocations)
+		begin(repeatRevocations)
+	}
 }
 
 // await waits until the given number of calls of each kind have succeeded.
@@ -209,22 +220,25 @@ func (w *workload) noteWrong(format string, args ...any) {
 // has an unknown outcome, it replaces the grant immediately, because further uses would prove nothing.
 func (c *client) revokeAndGrant(ctx context.Context, s *slot) {
 	for number := 1; ; number++ {
+		grant := revocableGrant(c.cluster, s.right)
+		restore := func(ctx context.Context, n *Node) Result { return c.cluster.Grant(ctx, n, s.right) }
+
 		for from := time.Now(); time.Since(from) < rightLife; {
 			if !c.pause(ctx, 20*time.Millisecond, 300*time.Millisecond) {
 				return
 			}
 			// Retry until the revocation is confirmed.
-			if c.change(ctx, Revoke, s.right, Refused, Unknown) != OK {
+			if c.change(ctx, Revoke, s.right, grant.Revoke, Refused, Unknown) != OK {
 				break
 			}
 			if c.options.ProbeRevocations {
-				c.useOnAllNodes(ctx, s.right)
+				c.probe(ctx, s.right, grant.Use)
 			}
 
 			if !c.pause(ctx, 20*time.Millisecond, 200*time.Millisecond) {
 				break
 			}
-			if c.change(ctx, Grant, s.right, Refused) != OK {
+			if c.change(ctx, Grant, s.right, restore, Refused) != OK {
 				break
 			}
 		}
@@ -243,39 +257,32 @@ func (c *client) revokeAndGrant(ctx context.Context, s *slot) {
 	}
 }
 
-// useOnAllNodes records one use of a grant on each node. The regular users may miss a stale lease, because on a
+// probe records one use of a grant on each node. The regular users may miss a stale lease, because on a
 // partitioned node they mostly wait for denials, which need a quorum.
-func (c *client) useOnAllNodes(ctx context.Context, right string) {
+func (c *client) probe(ctx context.Context, right string, use func(context.Context, *Node) Result) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 
 	var uses sync.WaitGroup
 	for _, n := range c.cluster.Nodes() {
 		uses.Go(func() {
-			c.history.Do(c.id, n.Name, Encrypt, right, func() Result {
-				_, result := c.cluster.Encrypt(ctx, n, right)
-				return result
-			})
+			c.history.Do(c.id, n.Name, Encrypt, right, func() Result { return use(ctx, n) })
 		})
 	}
 	uses.Wait()
 }
 
-// These constants limit retries of a change. The checker can explore all orderings of only a few unknown outcomes.
+// These constants limit retries of a change. Each unknown outcome makes more histories legal.
 const (
 	mostTries   = 500
 	mostUnknown = 4
 )
 
 // change sends a grant change to a random node and retries while the outcome is listed in again.
-func (c *client) change(ctx context.Context, kind Kind, right string, again ...Outcome) Outcome {
-	call := c.cluster.Revoke
-	if kind == Grant {
-		call = c.cluster.Grant
-	}
+func (c *client) change(ctx context.Context, kind Kind, right string, call func(context.Context, *Node) Result, again ...Outcome) Outcome {
 	for tries, unknown := 1, 0; ; tries++ {
 		n := c.anyNode()
-		a := c.history.Do(c.id, n.Name, kind, right, func() Result { return call(ctx, n, right) })
+		a := c.history.Do(c.id, n.Name, kind, right, func() Result { return call(ctx, n) })
 		wait := 10 * time.Millisecond
 		if a.Outcome == Unknown {
 			wait = 100 * time.Millisecond
