@@ -42,6 +42,7 @@ func (n *node) loops() []loop {
 
 		// This node and its host.
 		{"reports changes of the node's state", immediately, n.watchState},
+		{"steps back while its disk is slow", immediately, n.watchSlowDisk},
 		{"holds requests until the node has a lease", immediately, n.holdRequests},
 		{"answers systemd's watchdog", immediately, func(ctx context.Context) {
 			n.systemd().RunWatchdog(ctx, func() { n.state() })

@@ -110,6 +110,8 @@ func (n *node) ready() error {
 		return fault.New(fault.Unavailable, op, "the development node is still being seeded")
 	case n.stepBack.active.Load():
 		return fault.New(fault.Unavailable, op, health.SteppedBack)
+	case n.slowDisk.Load():
+		return fault.New(fault.Unavailable, op, steppedBackForDisk)
 	default:
 		return nil
 	}

@@ -13,6 +13,12 @@ import (
 //
 // Two nodes never step back for each other. A node reports itself unfit before it asks its peers, and until it is ready
 // again, so the node that asks second gets no healthy status from the first.
+//
+// A node also steps back while a healthy voter has a much faster disk. It is not unfit, because it can still take the
+// clients of a node without an HSM. That faster voter, or a still faster one, is ready.
+
+const steppedBackForDisk = "The node is not ready while its data disk is much slower than another node's, so that clients " +
+	"use the other nodes."
 
 const (
 	hsmWatchInterval  = 50 * time.Millisecond  // how often the HSM's cached status is read
@@ -71,3 +77,17 @@ func (n *node) watchHSMOutages(ctx context.Context) {
 
 	n.stepBack.watch(ctx, lacksHSM, hasHealthyPeer)
 }
+
+func (n *node) watchSlowDisk(ctx context.Context) {
+	for {
+		n.slowDisk.Store(n.cluster.HasFasterPeer(ctx))
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(peerWatchInterval):
+		}
+	}
+}
+
+func (n *node) steppedBack() bool { return n.stepBack.active.Load() || n.slowDisk.Load() }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"cryptoserve/engine/record/entity"
 )
 
 const (
@@ -29,8 +31,10 @@ func (w writeTimes) slow(id string) bool {
 
 	ascending := slices.Sorted(maps.Values(w))
 	quorumWrite := ascending[len(ascending)/2]
-	return w[id]/slowFactor >= quorumWrite
+	return muchSlower(w[id], quorumWrite)
 }
+
+func muchSlower(write, other time.Duration) bool { return write/slowFactor >= other }
 
 // writeTimes returns the voters' write times as this leader observes them. It takes the best of its own recent writes and
 // the worst of each follower's, so that leadership stays in case of doubt. A follower's time includes the network, and any
@@ -45,6 +49,20 @@ func (n *Node) writeTimes() writeTimes {
 		}
 	}
 	return times
+}
+
+// HasFasterPeer reports whether this node's disk is slow, and that of a healthy voter is much faster. It asks the peers
+// only in the first case. It compares this node's best recent write with the peer's worst, so two nodes never both get true
+// for each other.
+func (n *Node) HasFasterPeer(ctx context.Context) bool {
+	own := n.storage.PersistentLatency()
+	if own < slowWrite {
+		return false
+	}
+
+	return n.AnyOtherVoter(ctx, func(peer entity.NodeStatus) bool {
+		return peer.Healthy && muchSlower(own, time.Duration(peer.LogWrite)*time.Microsecond)
+	})
 }
 
 // slowLeaderLoop transfers leadership from a slow voter. Raft stores each entry on the leader before it replicates it, and

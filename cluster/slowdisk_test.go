@@ -164,6 +164,34 @@ func TestLeadershipDoesNotFlap(t *testing.T) {
 	})
 }
 
+func TestOnlyASlowNodeHasAFasterPeer(t *testing.T) {
+	withFaultyCluster(t, func(t *testing.T, g faultyCluster) {
+		leader := g.leader()
+		follower := g.other(leader)
+
+		for _, c := range []struct {
+			name       string
+			slow, want []*Node
+		}{
+			{"one disk", []*Node{follower}, []*Node{follower}},
+			{"no disk", nil, nil},
+			{"all disks", []*Node{leader, follower, g.other(leader, follower)}, nil},
+		} {
+			g.repairDisks()
+			for _, n := range c.slow {
+				g.of(n).syncTime.Store(int64(600 * time.Millisecond))
+			}
+			time.Sleep(5 * time.Second)
+
+			for id, n := range g.nodes {
+				if got, want := n.HasFasterPeer(t.Context()), slices.Contains(c.want, n); got != want {
+					t.Errorf("%s: %s has a faster peer: got %t, want %t", c.name, id, got, want)
+				}
+			}
+		}
+	})
+}
+
 func TestHeldEntriesWaitForTheRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w watchdog

@@ -89,7 +89,8 @@ func CheckCluster(s *membership.ClusterStatus, development bool) (list []Finding
 	if len(slow) > 0 {
 		list = append(list, Finding{
 			"slow-disk", "Raft log writes are slow: " + strings.Join(slow, ", ") + ".",
-			"Check the data disk and other workloads that use it. Writes that take 750 ms or more can cause leader changes.",
+			"Check the data disk and other workloads that use it. A node that is much slower than the others leaves " +
+				"leadership and its clients to them.",
 		})
 	}
 	return slices.Concat(list, checkStandbys(s), checkFIPSModes(s))
