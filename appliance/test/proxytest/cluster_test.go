@@ -70,6 +70,21 @@ func (s *site) restart(t *testing.T) {
 	s.awaitReadiness(t, http.StatusOK)
 }
 
+// stopAndProbe stops the node, and reports whether new connections repeatedly found it shutting down.
+func (s *site) stopAndProbe(t *testing.T) bool {
+	t.Helper()
+	must(t, s.node.Cmd.Process.Signal(syscall.SIGTERM))
+
+	notices := 0
+	for !s.node.Exited() {
+		if _, body := get(t, s.client(s.address, "127.0.0.1"), "/health/ready"); strings.Contains(body, "shutting down") {
+			notices++
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	return notices > 1
+}
+
 func (s *site) awaitReadiness(t *testing.T, want int) {
 	t.Helper()
 	s.awaitStatus(t, s.node, s.client(s.address, "127.0.0.1"), "/health/ready", want)
@@ -145,9 +160,14 @@ func TestRollingRestartFailsNoRequest(t *testing.T) {
 		}
 	}
 
+	announced := false
 	for _, s := range c {
+		announced = s.stopAndProbe(t) || announced
 		s.restart(t)
 		c.awaitSpareNode(t)
+	}
+	if !announced {
+		t.Error("no node failed readiness before it closed its port")
 	}
 
 	for _, s := range c {
