@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -134,7 +133,8 @@ func (s *site) balancedClients(b *testing.B, _ targets) []*loadClient {
 	return append(s.httpClients(b, nil), &loadClient{name: "connect", rate: decryptRate, send: send})
 }
 
-var outOfSpace = regexp.MustCompile(`no space left|disk is full`)
+// outOfSpace is what both products log when a database cannot grow. Other files fail earlier, and stop no replication.
+const outOfSpace = ".db: no space left"
 
 // fillFollower fills the data disk, and then writes large secrets until the follower has used up the free pages in its
 // files.
@@ -143,7 +143,7 @@ func fillFollower(t targets) injection {
 	full, s := fillData(t.follower), t.site
 
 	overflow := func() error {
-		if outOfSpace.MatchString(t.follower.Process.LogTail(logBytes)) {
+		if strings.Contains(t.follower.Process.LogTail(logBytes), outOfSpace) {
 			return nil
 		}
 
