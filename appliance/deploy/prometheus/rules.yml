@@ -538,7 +538,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Raft log writes are slow"
-          description: "Writes that take 750 ms or more can cause leader changes, which delay other writes."
+          description: "A node that is much slower than the others leaves leadership and its clients to them."
           runbook_url: appliance/docs/runbooks/alerts.md#cryptoserveslowdisk
       - alert: CryptoServeClockUntrusted
         expr: cryptoserve_finding{code="clock-untrusted"} == 1
