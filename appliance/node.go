@@ -89,8 +89,8 @@ type node struct {
 
 	started  stopSignal  // ends the holding of requests
 	stopping atomic.Bool // see announceStop
-	stepBack stepBack
-	slowDisk atomic.Bool // see watchSlowDisk
+
+	hsmOutage, slowDisk stepBack
 
 	// These signals stop or interrupt the serve method.
 	sealing       stopSignal // stops requests while the seal is being stored

@@ -198,6 +198,14 @@ const standaloneElectionTimeout = 50 * time.Millisecond
 // shortTiming enables cluster.Config.ShortTiming if it is not empty. Only the linker flags of tests set it.
 var shortTiming string
 
+// timing returns short if shortTiming is set, and otherwise normal.
+func timing(normal, short time.Duration) time.Duration {
+	if shortTiming != "" {
+		return short
+	}
+	return normal
+}
+
 func (n *node) openCluster(ctx context.Context) error {
 	if n.identity.LogMade {
 		if there, err := host.HasContent(n.cfg.Dir().RaftDir()); err != nil || !there {

@@ -9,9 +9,9 @@ import (
 	"cryptoserve/engine/service/membership"
 )
 
-// This file defines when a node is serving: it has a role that serves, it holds a lease, no component is an
-// obstacle, and it has not stepped back. The readiness probe, systemd's status line, Vault's sys/health, the KMIP port and
-// the closing of connections use ready, and an obstacle makes the state "failed".
+// This file defines when a node is serving: it has a role that serves, it holds a lease, and no component is an
+// obstacle, which makes the state "failed". It is ready if it also has not stepped back. The readiness probe, systemd's
+// status line, Vault's sys/health, the KMIP port and the closing of connections use ready.
 // The failure tolerance, rolling restarts and the choice of a leader use unfitReason, to which package cluster
 // adds the lease. Nothing here may wait for a disk.
 
@@ -81,19 +81,35 @@ func (n *node) masterKeyObstacle() *obstacle {
 	return &obstacle{detail: missing.Detail, brief: briefMasterKey, replicated: true}
 }
 
-// ready returns nil if the node is serving, and otherwise the reason. A cause precedes the loss of the lease, which is
-// often only its symptom.
-func (n *node) ready() error {
-	const op = "appliance.ready"
+const opReady = "appliance.ready"
 
+// ready returns nil if the node wants clients, and otherwise the reason.
+func (n *node) ready() error {
+	if err := n.serving(); err != nil {
+		return err
+	}
+
+	switch {
+	case n.hsmOutage.active.Load():
+		return fault.New(fault.Unavailable, opReady, health.SteppedBackForHSM)
+	case n.slowDisk.active.Load():
+		return fault.New(fault.Unavailable, opReady, health.SteppedBackForDisk)
+	default:
+		return nil
+	}
+}
+
+// serving returns nil if the node is serving, and otherwise the reason. A cause precedes the loss of the lease, which is
+// often only its symptom.
+func (n *node) serving() error {
 	if problem := n.minimumVersionProblem(); problem != nil { // has more detail than stopped
-		return fault.New(fault.StaleReplica, op, problem.Detail)
+		return fault.New(fault.StaleReplica, opReady, problem.Detail)
 	}
 	if err := n.stopped(); err != nil {
 		return err
 	}
 	if n.cluster.Standby() {
-		return fault.New(fault.Unavailable, op, health.Standby)
+		return fault.New(fault.Unavailable, opReady, health.Standby)
 	}
 
 	leased := n.engine.Admission.HasLease()
@@ -101,17 +117,13 @@ func (n *node) ready() error {
 
 	switch {
 	case found != nil && (leased || !found.replicated):
-		return fault.New(fault.Unavailable, op, found.detail)
+		return fault.New(fault.Unavailable, opReady, found.detail)
 	case !leased:
-		return fault.New(fault.StaleReplica, op, health.NoLease(n.cluster.DiskProblem()))
+		return fault.New(fault.StaleReplica, opReady, health.NoLease(n.cluster.DiskProblem()))
 	case n.awaitsFirstSettings():
-		return fault.New(fault.Unavailable, op, settingsNotApplied)
+		return fault.New(fault.Unavailable, opReady, settingsNotApplied)
 	case n.seeding.Load():
-		return fault.New(fault.Unavailable, op, "the development node is still being seeded")
-	case n.stepBack.active.Load():
-		return fault.New(fault.Unavailable, op, health.SteppedBack)
-	case n.slowDisk.Load():
-		return fault.New(fault.Unavailable, op, steppedBackForDisk)
+		return fault.New(fault.Unavailable, opReady, "the development node is still being seeded")
 	default:
 		return nil
 	}
@@ -128,7 +140,7 @@ func (n *node) unfitReason() string {
 	if n.upgrades.leaving.Load() || n.stopping.Load() {
 		return membership.ReasonRestarting
 	}
-	if n.hsm.Status().Down || n.stepBack.unfit.Load() { // even during the grace period
+	if n.hsm.Status().Down || n.hsmOutage.affected.Load() { // even during the grace period
 		return briefHSMUnavailable
 	}
 	if found := n.obstacle(); found != nil {

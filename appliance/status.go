@@ -145,8 +145,10 @@ func (n *node) awaitClusterPoll(ctx context.Context, leased bool) bool {
 func (n *node) conditions() health.Conditions {
 	now := host.Now()
 	c := health.Conditions{
+		SteppedBackForHSM:  n.hsmOutage.active.Load(),
+		SteppedBackForDisk: n.slowDisk.active.Load(),
+
 		Current:      n.engine.Admission.HasLease(),
-		SteppedBack:  n.stepBack.active.Load(),
 		RejectedBy:   n.peers.RejectedBy(),
 		Notices:      n.notices(),
 		Backups:      n.engine.Backups.BackupProblem(),

@@ -5,61 +5,55 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cryptoserve/cluster"
 	"cryptoserve/engine/record/entity"
 )
 
-// A node without its HSM steps back while another voter is healthy: it fails readiness and releases its clients, but
-// still serves what its cached keys allow.
+// A node that is worse than a healthy voter steps back: it fails readiness and releases its clients, but still serves
+// the requests that reach it. Two nodes never step back for each other:
 //
-// Two nodes never step back for each other. A node reports itself unfit before it asks its peers, and until it is ready
-// again, so the node that asks second gets no healthy status from the first.
-//
-// A node also steps back while a healthy voter has a much faster disk. It is not unfit, because it can still take the
-// clients of a node without an HSM. That faster voter, or a still faster one, is ready.
-
-const steppedBackForDisk = "The node is not ready while its data disk is much slower than another node's, so that clients " +
-	"use the other nodes."
+//   - A node without its HSM reports itself unfit before it asks its peers, and until it is ready again. The node that
+//     asks second therefore gets no healthy status from the first.
+//   - A node with a slow disk steps back only for a much faster one. It stays fit, because it can still take the clients
+//     of a node without an HSM.
 
 const (
-	hsmWatchInterval  = 50 * time.Millisecond  // how often the HSM's cached status is read
-	peerWatchInterval = 200 * time.Millisecond // the pause between polls of the peers during an outage
+	faultWatchInterval = 50 * time.Millisecond  // how often a cached status is read
+	peerWatchInterval  = 200 * time.Millisecond // the pause between polls of the peers during a fault
 )
 
-// hsmSettleTime is how long the HSM must work before a node that has stepped back is ready again.
-func hsmSettleTime() time.Duration { return timing(5*time.Second, 500*time.Millisecond) }
+// settleTime is how long a fault must be over before a node that has stepped back is ready again.
+func settleTime() time.Duration { return timing(5*time.Second, 500*time.Millisecond) }
 
-// timing returns short if shortTiming is set, and otherwise normal.
-func timing(normal, short time.Duration) time.Duration {
-	if shortTiming != "" {
-		return short
-	}
-	return normal
-}
-
-// stepBack holds the result of its watch method. The zero value is a node with a working HSM.
+// stepBack holds the result of its watch method for one kind of fault. The zero value is a node without that fault.
 type stepBack struct {
-	unfit  atomic.Bool // the peers must not rely on this node
-	active atomic.Bool // the node has stepped back; implies unfit
+	affected atomic.Bool // the node has the fault, or is waiting for settleTime
+	active   atomic.Bool // the node has stepped back; implies affected
 }
 
-// watch updates s until ctx is canceled.
-func (s *stepBack) watch(ctx context.Context, lacksHSM func() bool, hasHealthyPeer func(context.Context) bool) {
-	var lastLacked time.Time
-	for {
-		lacks := lacksHSM()
-		if lacks {
-			lastLacked = time.Now()
-		}
-		settling := s.active.Load() && time.Since(lastLacked) < hsmSettleTime()
+// watch updates s until ctx is canceled. A fault that the peers shared needs no settleTime, because it ends on each node
+// at a slightly different time, and the first node would get all clients.
+func (s *stepBack) watch(ctx context.Context, hasFault func() bool, hasBetterPeer func(context.Context) bool) {
+	var lastFault time.Time
+	var shared bool
 
-		pause := hsmWatchInterval
-		if lacks || settling {
-			s.unfit.Store(true)
-			s.active.Store(hasHealthyPeer(ctx))
+	for {
+		faulty := hasFault()
+		if faulty {
+			lastFault = time.Now()
+		}
+		settling := s.active.Load() && !shared && time.Since(lastFault) < settleTime()
+
+		pause := faultWatchInterval
+		if faulty || settling {
+			s.affected.Store(true)
+			s.active.Store(hasBetterPeer(ctx))
+			shared = shared || !s.active.Load()
 			pause = peerWatchInterval
 		} else {
 			s.active.Store(false)
-			s.unfit.Store(false)
+			s.affected.Store(false)
+			shared = false
 		}
 
 		select {
@@ -73,21 +67,22 @@ func (s *stepBack) watch(ctx context.Context, lacksHSM func() bool, hasHealthyPe
 func (n *node) watchHSMOutages(ctx context.Context) {
 	lacksHSM := func() bool { return n.hsm.Status().Down || n.hsm.Stalled() }
 	healthy := func(peer entity.NodeStatus) bool { return peer.Healthy } // includes the peer's lease and unfitReason
-	hasHealthyPeer := func(ctx context.Context) bool { return n.cluster.AnyOtherVoter(ctx, healthy) }
 
-	n.stepBack.watch(ctx, lacksHSM, hasHealthyPeer)
+	n.hsmOutage.watch(ctx, lacksHSM, func(ctx context.Context) bool { return n.cluster.AnyOtherVoter(ctx, healthy) })
 }
 
 func (n *node) watchSlowDisk(ctx context.Context) {
-	for {
-		n.slowDisk.Store(n.cluster.HasFasterPeer(ctx))
-
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(peerWatchInterval):
+	var lastSlowWrite time.Duration
+	isSlow := func() bool {
+		write, slow := n.cluster.SlowWrite()
+		if slow {
+			lastSlowWrite = write
 		}
+		return slow
 	}
+	faster := func(peer entity.NodeStatus) bool { return peer.Healthy && cluster.MuchFaster(peer, lastSlowWrite) }
+
+	n.slowDisk.watch(ctx, isSlow, func(ctx context.Context) bool { return n.cluster.AnyOtherVoter(ctx, faster) })
 }
 
-func (n *node) steppedBack() bool { return n.stepBack.active.Load() || n.slowDisk.Load() }
+func (n *node) steppedBack() bool { return n.hsmOutage.active.Load() || n.slowDisk.active.Load() }

@@ -21,7 +21,7 @@ func watchedPair(ctx context.Context) (a, b *watchedNode) {
 	a, b = new(watchedNode), new(watchedNode)
 	for self, peer := range map[*watchedNode]*watchedNode{a: b, b: a} {
 		go self.watch(ctx, self.lacksHSM.Load, func(ctx context.Context) bool {
-			healthy := !peer.unreachable.Load() && !peer.lacksHSM.Load() && !peer.unfit.Load()
+			healthy := !peer.unreachable.Load() && !peer.lacksHSM.Load() && !peer.affected.Load()
 			select {
 			case <-time.After(simulatedLatency):
 			case <-ctx.Done():
@@ -67,16 +67,34 @@ func TestNodeReturnsOnceItsHSMHasSettled(t *testing.T) {
 			a.lacksHSM.Store(true)
 			time.Sleep(2 * peerWatchInterval)
 			a.lacksHSM.Store(false)
-			time.Sleep(hsmSettleTime() / 2)
+			time.Sleep(settleTime() / 2)
 
 			if !a.active.Load() {
 				t.Fatal("the node is ready between two outages")
 			}
 		}
 
-		time.Sleep(2 * hsmSettleTime())
-		if a.active.Load() || a.unfit.Load() {
+		time.Sleep(2 * settleTime())
+		if a.active.Load() || a.affected.Load() {
 			t.Error("the node has not returned")
+		}
+	})
+}
+
+func TestNodesReturnTogetherFromASharedOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := watchedPair(t.Context())
+		a.lacksHSM.Store(true)
+		b.lacksHSM.Store(true)
+		time.Sleep(time.Second)
+
+		a.lacksHSM.Store(false)
+		time.Sleep(time.Second)
+		b.lacksHSM.Store(false)
+		time.Sleep(2 * peerWatchInterval)
+
+		if b.active.Load() || b.affected.Load() {
+			t.Error("the node that reconnected last has not returned")
 		}
 	})
 }

@@ -43,7 +43,7 @@ var processID = sync.OnceValue(rand.Text)
 func (n *node) process() *nodes.Process {
 	u := &n.upgrades
 	leaving := u.leaving.Load() || n.stopping.Load()
-	p := &nodes.Process{ID: processID(), Ready: u.started.Load() && !leaving && n.ready() == nil, Scraped: n.scraped.Load()}
+	p := &nodes.Process{ID: processID(), Ready: u.started.Load() && !leaving && n.serving() == nil, Scraped: n.scraped.Load()}
 	n.resources.Load().describe(p, time.Now())
 	return p
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cryptoserve/cluster/fence"
 	"cryptoserve/engine/record/entity"
 )
 
@@ -17,6 +18,8 @@ const (
 
 	// slowTransferTimeout allows for two writes that Raft may complete before it starts the transfer.
 	slowTransferTimeout = 2*stallTimeout + leadershipTransferTimeout
+	// slowTransferPause lets a slow leader renew the leases between two attempts, which hold ticks back.
+	slowTransferPause = fence.Lease / 2
 )
 
 // writeTimes holds how long each voter takes to store entries, by ID.
@@ -51,18 +54,15 @@ func (n *Node) writeTimes() writeTimes {
 	return times
 }
 
-// HasFasterPeer reports whether this node's disk is slow, and that of a healthy voter is much faster. It asks the peers
-// only in the first case. It compares this node's best recent write with the peer's worst, so two nodes never both get true
-// for each other.
-func (n *Node) HasFasterPeer(ctx context.Context) bool {
-	own := n.storage.PersistentLatency()
-	if own < slowWrite {
-		return false
-	}
+// SlowWrite returns how long this node's writes have been taking at best, and whether that can make it slow.
+func (n *Node) SlowWrite() (write time.Duration, slow bool) {
+	write = n.storage.PersistentLatency()
+	return write, write >= slowWrite
+}
 
-	return n.AnyOtherVoter(ctx, func(peer entity.NodeStatus) bool {
-		return peer.Healthy && muchSlower(own, time.Duration(peer.LogWrite)*time.Microsecond)
-	})
+// MuchFaster reports whether even a peer's worst recent write was much faster than the given one.
+func MuchFaster(peer entity.NodeStatus, write time.Duration) bool {
+	return muchSlower(write, time.Duration(peer.LogWrite)*time.Microsecond)
 }
 
 // slowLeaderLoop transfers leadership from a slow voter. Raft stores each entry on the leader before it replicates it, and
@@ -86,13 +86,19 @@ func (n *Node) slowLeaderLoop() {
 		n.cfg.raftLog().Warn("this node's data disk is much slower than those of the other voters; transferring leadership",
 			"write", n.storage.PersistentLatency().Round(time.Millisecond).String())
 
-		// A quorum can elect the successor without this node, whose lease might not outlast the syncs of a vote.
-		n.trans.abstaining.Store(true)
-		defer n.trans.abstaining.Store(false)
-
-		n.transferAheadOfEntries(ctx, next.id)
-		n.sleep(ctx, electionTimeout) // the vote request may arrive after this node has stepped down
+		n.handOver(ctx, next.id)
+		n.sleep(ctx, slowTransferPause)
 	})
+}
+
+// handOver transfers leadership without voting. A quorum can elect the successor without this node, whose lease might not
+// outlast the syncs of a vote.
+func (n *Node) handOver(ctx context.Context, to string) {
+	n.trans.abstaining.Store(true)
+	defer n.trans.abstaining.Store(false)
+
+	n.transferAheadOfEntries(ctx, to)
+	n.sleep(ctx, electionTimeout) // the vote request may arrive after this node has stepped down
 }
 
 // transferAheadOfEntries holds new entries back during a transfer. Raft chooses at random between waiting entries and a

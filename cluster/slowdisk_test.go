@@ -13,6 +13,7 @@ import (
 
 	"cryptoserve/cluster/rollback"
 	"cryptoserve/cluster/state/statetest"
+	"cryptoserve/engine/record/entity"
 )
 
 func TestSlowVoters(t *testing.T) {
@@ -184,7 +185,10 @@ func TestOnlyASlowNodeHasAFasterPeer(t *testing.T) {
 			time.Sleep(5 * time.Second)
 
 			for id, n := range g.nodes {
-				if got, want := n.HasFasterPeer(t.Context()), slices.Contains(c.want, n); got != want {
+				write, slow := n.SlowWrite()
+				got := slow && n.AnyOtherVoter(t.Context(), func(peer entity.NodeStatus) bool { return MuchFaster(peer, write) })
+
+				if want := slices.Contains(c.want, n); got != want {
 					t.Errorf("%s: %s has a faster peer: got %t, want %t", c.name, id, got, want)
 				}
 			}

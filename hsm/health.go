@@ -251,7 +251,10 @@ func (t *Token) isSilentSince(began time.Time) bool {
 	if time.Since(began) < patience || t.BlockedWithin(patience) {
 		return false
 	}
-	return t.process == nil || !t.process.Busy(patience) && !t.process.Replied(patience)
+	if t.process == nil {
+		return true
+	}
+	return !t.process.Busy(patience) && !t.process.Replied(patience)
 }
 
 // killHelper kills the PKCS#11 helper process, which makes all running calls fail. It does nothing if the module may be

@@ -206,7 +206,7 @@ type site struct {
 	kmipAddress      string
 	sealing          chan struct{}
 	standby, stopped atomic.Bool
-	partitioned      atomic.Bool  // Raft log barriers fail
+	partitioned      atomic.Bool  // barriers fail
 	versions         atomic.Int64 // added to the number of key versions that the engine sees
 
 	owner                                 *caller // has every grant in the default tenant

@@ -30,7 +30,8 @@ func (s *Server) readiness() error {
 
 // releasesAllClients reports whether even a successful response closes its connection.
 func (s *Server) releasesAllClients() bool {
-	return s.leaving.Load() || s.config.SteppedBack != nil && s.config.SteppedBack()
+	steppedBack := s.config.SteppedBack != nil && s.config.SteppedBack()
+	return steppedBack || s.leaving.Load()
 }
 
 // awaitStart holds a request until Config.Started is closed.

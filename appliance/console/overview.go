@@ -68,7 +68,7 @@ func (v *request) remedies(code string) []link {
 		return append(page("Usage", "usage"), page(retentionLink.Text, "cluster-settings", "audit")...)
 	case "hsm-unavailable":
 		return page("HSMs", "tokens")
-	case "no-majority", "no-spare-node", "slow-disk", "clock-skew", "records-put-back",
+	case "no-majority", "no-spare-node", "slow-disk", "stepped-back", "clock-skew", "records-put-back",
 		"state-conflict", "peer-diverged", "failure-tolerance-reduced", "sealed", "node-unreachable":
 		return page("Nodes", "nodes")
 	default:

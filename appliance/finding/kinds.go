@@ -153,6 +153,7 @@ var Kinds = []Kind{
 	cluster("one-owner", Notice, "A tenant has fewer than two owners"),
 	cluster("one-operator", Notice, "The cluster has fewer than two operators"),
 	// Other notices.
+	node("stepped-back", Notice, "The node leaves its clients to nodes with faster disks"),
 	cluster("binding-admits-anyone", Notice, "A workload binding accepts any account at a public issuer"),
 	cluster("provider-admits-anyone", Notice, "A public login provider has default roles for any account"),
 	cluster("user-unmanaged", Notice, "A user logs in with a personal Google account"),

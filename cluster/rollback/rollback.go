@@ -8,7 +8,7 @@ import (
 )
 
 // maxTickLag is the number of ticks by which the logs of two nodes that stopped together may differ. A tick is the log
-// entry that renews leases. The leader appends one every 100 ms, and each running node's lease is renewed in two of
+// entry that renews leases. The leader appends one every 100 ms, and each healthy node's lease is renewed in two of
 // every five ticks.
 const maxTickLag = 5
 

@@ -107,7 +107,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(mergeUsage, noEffects),
 		ruleFor(setKeyRotation, changesPermissions),
 		ruleFor(withdrawVersion, changesAndRevokes),
-		// Reads of signing objects wait for a Raft log barrier, and a certification takes effect only with a rotation.
+		// Reads of signing objects wait for a barrier, and a certification takes effect only with a rotation.
 		ruleFor(storeCertificates, noEffects),
 		ruleFor(labelSigningObject, noEffects),
 		ruleFor(deleteSigningObject, noEffects),
@@ -188,7 +188,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(purgeOpaqueTokens, noEffects),
 		ruleFor(createSecretStore, noEffects),
 		ruleFor(deleteSecretStore, changesAndRevokes),
-		// Every read of a secret waits for a Raft log barrier, so these writes need not wait for other nodes.
+		// Every read of a secret waits for a barrier, so these writes need not wait for other nodes.
 		ruleFor(putSecret, noEffects),
 		ruleFor(importSecret, noEffects),
 		ruleFor(configureSecretStore, noEffects),

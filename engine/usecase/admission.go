@@ -146,7 +146,7 @@ func (a *Admission) RecordOutcome(_ context.Context, c *Call, action rbac.Action
 }
 
 // HasLease reports whether this node holds a valid read lease, which lets it serve requests from its local state.
-// Contexts with strict consistency require a Raft log barrier instead.
+// Contexts with strict consistency require a barrier instead.
 func (a *Admission) HasLease() bool { return !a.base.leaseExpired(a.base.Store.Lease()) }
 
 // ApplianceCall returns a call made by the appliance itself in a tenant, for initial setup and internal tasks.

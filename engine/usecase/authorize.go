@@ -151,7 +151,7 @@ func (b *Base) AuthorizeApplication(c *Call, action rbac.Action, t entity.Target
 }
 
 // AwaitApplication returns the calling application under a new read lease. If this node has none, as during a long
-// leader election, it waits for a Raft log barrier instead of failing immediately. The caller must check the grants.
+// leader election, it waits for a barrier instead of failing immediately. The caller must check the grants.
 func (b *Base) AwaitApplication(ctx context.Context, c *Call) (*entity.Application, TenantView, error) {
 	if c.Subject == nil {
 		return nil, nil, ErrNotAuthenticated

@@ -24,7 +24,7 @@ func (b *Base) EpochFor(c *Call) uint64 {
 
 // A node may apply a write shortly after another node has acknowledged it. In between, it could deny a request that the
 // write has just made valid (see "No stale denials" in DESIGN.md). To prevent that, a node catches up by waiting for a
-// Raft log barrier before it rejects a request or returns records:
+// barrier before it rejects a request or returns records:
 //
 //   - Lists and writes wait before they start (CatchUp).
 //   - Cryptographic operations wait only before a denial, and rerun if the state changed (RetryIfChanged). Successful
@@ -101,7 +101,7 @@ func (b *Base) RetryIfChanged(ctx context.Context, call *Call, record *audit.Rec
 }
 
 // RecordsChanged reports whether a denied request should be evaluated again. If out-of-date state could have caused the
-// denial, RecordsChanged waits for a Raft log barrier and reports whether the state changed meanwhile. The decision to
+// denial, RecordsChanged waits for a barrier and reports whether the state changed meanwhile. The decision to
 // wait depends only on the error's kind, not on its detailed cause, so that response time reveals nothing about keys.
 func (b *Base) RecordsChanged(ctx context.Context, c *Call, denial error) (bool, error) {
 	if c.barrierDone || c.lease == 0 || c.lease == unlimitedLease || !DependsOnRecords(denial) {
@@ -125,7 +125,7 @@ func DependsOnRecords(err error) bool {
 }
 
 // RequireUpToDate ensures that this node's state is current before it is read for an unauthenticated caller. It
-// requires a read lease and waits for a Raft log barrier.
+// requires a read lease and waits for a barrier.
 //
 // The "limited" argument is the caller's rate limit error, if any. The barrier is skipped if there is such an error, or
 // if the caller's address has triggered too many barriers.
@@ -139,7 +139,7 @@ func (b *Base) RequireUpToDate(ctx context.Context, c *Call, limited error) erro
 	return b.RequireNewLease(c)
 }
 
-// allowBarrier reports whether an unauthenticated caller may trigger another Raft log barrier. The rate limit is per
+// allowBarrier reports whether an unauthenticated caller may trigger another barrier. The rate limit is per
 // address.
 func (b *Base) allowBarrier(c *Call) bool {
 	_, ok := b.throttles.barriers.Allow(quota.NetworkOf(c.Source), denialRate, 1, b.Now())

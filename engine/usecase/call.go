@@ -49,7 +49,7 @@ type Call struct {
 	// epoch is the value of Store.Epoch when the call was first authorized, or 0. RecordsChanged compares it with the
 	// current value to detect writes that may have changed permissions or keys.
 	epoch uint64
-	// barrierDone is set once the call has waited for a Raft log barrier. The node's state is then current, so later
+	// barrierDone is set once the call has waited for a barrier. The node's state is then current, so later
 	// denials are not retried.
 	barrierDone bool
 	// spent is the amount that the current attempt has charged to rate limits and budgets. If the call is being

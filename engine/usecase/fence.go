@@ -20,7 +20,7 @@ import (
 // an operation that never read a lease fails.
 
 // unlimitedLease is a read lease that never expires. A standalone node always holds it. A call also gets it after a
-// Raft log barrier or a commit, because the node has then applied every write that preceded the call.
+// barrier or a commit, because the node has then applied every write that preceded the call.
 const unlimitedLease = math.MaxInt64
 
 // errStale means that this node cannot confirm that its state is current.
@@ -68,7 +68,7 @@ func (b *Base) CheckLease(c *Call, lease int64, strict bool, err error) error {
 }
 
 // RenewLease replaces the read lease stored in the call with the node's current lease. Call it before rechecking
-// permissions. For a context with strict consistency, set strict to true; RenewLease then waits for a Raft log barrier
+// permissions. For a context with strict consistency, set strict to true; RenewLease then waits for a barrier
 // instead.
 func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	if strict {
@@ -78,7 +78,7 @@ func (b *Base) RenewLease(ctx context.Context, c *Call, strict bool) error {
 	return nil
 }
 
-// barrierTimeout is the maximum time to wait for a Raft log barrier. It outlasts the replacement of a stalled leader.
+// barrierTimeout is the maximum time to wait for a barrier. It outlasts the replacement of a stalled leader.
 const barrierTimeout = 10 * time.Second
 
 // barrier waits until this node has applied everything that was committed before the call. The node's state is then

@@ -11,7 +11,7 @@ import (
 )
 
 // The services assume that the cluster has finalized command.MinimumVersion. This file enforces that for all of them:
-// below that version, the engine has no read lease, passes no Raft log barrier and commits nothing but the steps of
+// below that version, the engine has no read lease, passes no barrier and commits nothing but the steps of
 // membership.Service.ReachMinimumVersion.
 
 // ErrBelowMinimumVersion has the kind that makes clients try another node.

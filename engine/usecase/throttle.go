@@ -63,7 +63,7 @@ type throttles struct {
 	attempts        limit.FailureLimiter[attemptKey]
 	networkFailures limit.RateLimiter[networkKey]
 	anonymous       limit.RateLimiter[string]
-	barriers        limit.RateLimiter[string] // Raft log barriers triggered per address
+	barriers        limit.RateLimiter[string] // barriers triggered per address
 	denials         *denialCounter
 }
 

@@ -49,7 +49,7 @@ type Conditions struct {
 	Notices    []nodes.Notice
 	Backups    *nodes.Problem
 
-	SteppedBack bool // the node leaves its clients to peers that have their HSM
+	SteppedBackForHSM, SteppedBackForDisk bool // the node leaves its clients to better peers
 
 	Superseded   *nodes.Problem // a promotion has stopped the node
 	OldProtocol  *nodes.Problem // the cluster is below the minimum protocol version
@@ -80,8 +80,11 @@ func Evaluate(
 		return r
 	}
 	r.addHSM(token, grace, now)
-	if c.SteppedBack {
+	if c.SteppedBackForHSM {
 		r.addSteppedBack(token)
+	}
+	if c.SteppedBackForDisk {
+		r.addCode(wire.StateDegraded, "stepped-back", SteppedBackForDisk, diskAdvice(""))
 	}
 	r.addAudit(records)
 	diverged := raft.Digests.DivergedAt != 0
@@ -268,15 +271,19 @@ func nonVoterNextStep(status cluster.Status, socket string) string {
 
 func auditFull(s audit.Status) bool { return s.SpareMissing && s.BytesLeft < minAuditFreeBytes }
 
-// SteppedBack describes a node that fails readiness because of its HSM, although it may still use cached keys.
-const SteppedBack = "The node is not ready until its HSM responds reliably, so that clients use the other nodes."
+// The reasons why a node fails readiness although it still serves.
+const (
+	SteppedBackForHSM  = "The node is not ready until its HSM responds reliably, so that clients use the other nodes."
+	SteppedBackForDisk = "The node is not ready while its data disk is much slower than another node's, so that clients " +
+		"use the other nodes."
+)
 
 // addSteppedBack must directly follow addHSM, whose reason it extends.
 func (r *Report) addSteppedBack(token hsm.Status) {
 	if token.Down {
-		r.Reasons[len(r.Reasons)-1].Detail += " " + SteppedBack
+		r.Reasons[len(r.Reasons)-1].Detail += " " + SteppedBackForHSM
 		return
 	}
-	r.add(wire.StateDegraded, fault.HSMUnavailable, SteppedBack,
+	r.add(wire.StateDegraded, fault.HSMUnavailable, SteppedBackForHSM,
 		"The node resumes automatically. If this recurs, check the connection to the HSM and the HSM's own log.")
 }

@@ -7,7 +7,7 @@ import (
 
 // keepsAccess lists the updates and deletions that withdraw nothing that a node honors under its read lease.
 var keepsAccess = []Action{
-	// Every read of a secret waits for a Raft log barrier.
+	// Every read of a secret waits for a barrier.
 	WriteSecret, SetSecretMetadata, DeleteSecret, DestroySecret, CancelSecretDestruction,
 	// Only commands use what these remove, and the Raft log orders commands.
 	DropImport, DropInvitation, DropJoinInvitation, DecideJoin, CancelApproval, RejectClusterRequest, RejectClusterSettings,

@@ -52,7 +52,7 @@ type Plan struct {
 	deleted atomic.Pointer[[]keyref.TransitKey]
 }
 
-// Strict reports whether the context has strict consistency. Each use of such a context waits for a Raft log barrier
+// Strict reports whether the context has strict consistency. Each use of such a context waits for a barrier
 // instead of relying on the node's read lease.
 func (p *Plan) Strict() bool { return p != nil && p.Context.Consistency == entity.Strict }
 

@@ -109,7 +109,7 @@ func (s *Service) beginDecryptStream(
 	return s.streamKey(ctx, p, o, r)
 }
 
-// failAfterBarrier waits for a Raft log barrier and then returns the given error. Other decryption failures wait for a
+// failAfterBarrier waits for a barrier and then returns the given error. Other decryption failures wait for a
 // barrier too, so response time does not reveal why a decryption failed.
 func (s *Service) failAfterBarrier(ctx context.Context, c *usecase.Call, failure error) error {
 	_, err := s.base.RecordsChanged(ctx, c, failure)

@@ -163,13 +163,13 @@ type streamWriter struct {
 	service       *Service
 	recheck       func() error
 	spend         func(bytes int) error // charges the decryption budget; nil when encrypting
-	// In a context with strict consistency, these fields hold the time of the last Raft log barrier and the number of
+	// In a context with strict consistency, these fields hold the time of the last barrier and the number of
 	// segments written since then.
 	lastBarrier          time.Time
 	segmentsSinceBarrier int
 }
 
-// In a context with strict consistency, a stream waits for a Raft log barrier before its first segment and at its end.
+// In a context with strict consistency, a stream waits for a barrier before its first segment and at its end.
 // In between, it waits for another barrier whenever strictBarrierInterval has elapsed or strictBarrierSegments segments
 // have been written.
 const (
@@ -208,7 +208,7 @@ func (g *streamWriter) recheckSegment() error {
 }
 
 // recheckEnd renews the call's read lease and rechecks the caller's permissions. In a context with strict consistency,
-// it always waits for a Raft log barrier.
+// it always waits for a barrier.
 func (g *streamWriter) recheckEnd() error {
 	if g.plan.Strict() {
 		g.lastBarrier, g.segmentsSinceBarrier = g.service.now(), 0

@@ -89,7 +89,7 @@ type use struct {
 }
 
 // useMaterial runs an operation and finishes its audit record. Like a cryptographic operation in a context, it relies
-// on the read lease, and waits for a Raft log barrier only before a denial. That is safe because every write that
+// on the read lease, and waits for a barrier only before a denial. That is safe because every write that
 // restricts an object waits for the revocation fence.
 func (s *Service) useMaterial(ctx context.Context, c *usecase.Call, r *audit.Record, id string, u use) (o Object, err error) {
 	err = s.base.RetryIfChanged(ctx, c, r, func() error {

@@ -2,7 +2,7 @@
 // secret stores. Only applications read and write values. Users manage stores and metadata, and can import values but
 // never see one.
 //
-// Every use case waits for a Raft log barrier first, so that it sees all writes that any node has acknowledged.
+// Every use case waits for a barrier first, so that it sees all writes that any node has acknowledged.
 package secrets
 
 import (

@@ -397,7 +397,7 @@ func TestReadsAreLimited(t *testing.T) {
 	}
 }
 
-// follower is a cluster member that applies a write of another node only when it waits for a Raft log barrier.
+// follower is a cluster member that applies a write of another node only when it waits for a barrier.
 type follower struct {
 	usecase.Store
 	catchUp func()
