@@ -126,7 +126,6 @@ var unfencedMethods = []string{
 	"CheckPlan",         // only rejects; the operation authorizes
 	"CatchUp",           // only waits; the operation rejects
 	"RetryCredential",   // waits, or rejects based on its arguments
-	"AwaitRevocations",  // only waits
 	"ConfirmWithdrawal", // only waits
 	"RecordOutcome",     // records what the API did
 	"AdmitAnonymous",    // node-local limits

@@ -15,7 +15,7 @@ func (x *exchange) confirmWithdrawal(outcome error) error {
 
 	requested := x.route.action == rbac.WhoAmI && len(x.r.Header[wire.AwaitRevocationsHeader]) > 0
 	if requested {
-		return cmp.Or(admission.AwaitRevocations(x.r.Context(), &x.call), outcome)
+		return cmp.Or(admission.AwaitRevocations(x.r.Context()), outcome)
 	}
 	return admission.ConfirmWithdrawal(x.r.Context(), &x.call, x.route.action, outcome)
 }

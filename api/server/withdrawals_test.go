@@ -78,6 +78,7 @@ func TestWhichRequestsWaitForRevocations(t *testing.T) {
 		{"invalid", "POST /v1/auth/token/revoke-self", "", true},
 
 		{invalid, "DELETE /api/v1/policies/missing", "", false},
+		{"", "POST /api/v1/auth/revoke", "x", false},
 		{owner, "GET /api/v1/session", "", false},
 		{owner, "GET /api/v1/policies/missing", "", false},
 		{application, "POST /v1/transit/encrypt/transit", `{"plaintext":"aGk="}`, false},

@@ -31,8 +31,8 @@ type Call struct {
 	// AuditCoalesced is set if the call was rate limited and has no audit record of its own. The next audit record for
 	// the same action and address includes the number of such calls.
 	AuditCoalesced bool
-	// FenceWait is the total time that this call waited for the other nodes, so that no node still honors a revoked
-	// permission. It waits until each node has either applied the revocation or lost its read lease.
+	// FenceWait is the total time that this call's writes waited for the other nodes, so that no node still honors a
+	// revoked permission. A write waits until each node has either applied it or lost its read lease.
 	FenceWait time.Duration
 	// MayHaveCommitted is set once one of this call's writes has been applied or has an unknown outcome.
 	MayHaveCommitted bool

@@ -12,6 +12,9 @@ import (
 // selfRevocations lists the actions whose purpose can be to revoke the request's own credential.
 var selfRevocations = []rbac.Action{rbac.Logout, rbac.EndSession, rbac.RevokeToken}
 
+// unexamined lists the rejections that say nothing about the request's target.
+var unexamined = []fault.Kind{fault.RateLimited, fault.Malformed, fault.TooLarge}
+
 // ConfirmWithdrawal makes a repeated revocation wait like the first. The API calls it with the outcome of every request,
 // and responds with the result.
 //
@@ -23,17 +26,16 @@ func (a *Admission) ConfirmWithdrawal(ctx context.Context, c *Call, action rbac.
 		return outcome
 	}
 
-	if err := a.AwaitRevocations(ctx, c); err != nil {
+	if err := a.AwaitRevocations(ctx); err != nil {
 		return err
 	}
 	return outcome
 }
 
 // AwaitRevocations returns once no node honors a permission that is revoked in this node's state. That covers all records
-// that the call has read.
-func (a *Admission) AwaitRevocations(ctx context.Context, c *Call) error {
-	waited, err := a.base.Store.AwaitRevocations(ctx)
-	c.FenceWait += waited
+// that a call has read. The wait is not part of Call.FenceWait, which tells clients that their request revoked something.
+func (a *Admission) AwaitRevocations(ctx context.Context) error {
+	_, err := a.base.Store.AwaitRevocations(ctx)
 	return err
 }
 
@@ -50,6 +52,6 @@ func MayConfirmWithdrawal(action rbac.Action, outcome error) bool {
 	case fault.Of(outcome) == fault.Unauthenticated:
 		return slices.Contains(selfRevocations, action)
 	default:
-		return fault.Of(outcome) != fault.RateLimited
+		return !slices.Contains(unexamined, fault.Of(outcome))
 	}
 }

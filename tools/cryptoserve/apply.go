@@ -97,6 +97,12 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 			writeChanges(a.stdout, c)
 		}
 	})
+
+	unconfirmed := failure != nil && plan.Count(manifest.Failed) == 0 // a summary would read like a success
+	if unconfirmed {
+		return &hintError{err: failure, hint: applyAgainHint}
+	}
+
 	changed := plan.Count(manifest.Done) > 0 || plan.Count(manifest.Pending) > pending
 	if n := plan.Count(manifest.Manual); n > 0 {
 		a.note("warning: %d manual change(s) are not in effect; see their notes", n)
@@ -104,8 +110,10 @@ func (a *app) apply(cmd *cobra.Command, o *applyOptions) error {
 	if err := a.showApplyResult(o, plan, changed, nil); failure == nil {
 		return cmp.Or(err, heldBackError(plan))
 	}
-	return &hintError{err: failure, hint: "fix the cause and apply the file again; completed changes are kept"}
+	return &hintError{err: failure, hint: applyAgainHint}
 }
+
+const applyAgainHint = "fix the cause and apply the file again; completed changes are kept"
 
 // heldBackError returns an error if the plan holds a change back.
 func heldBackError(plan *manifest.Plan) error {

@@ -45,6 +45,9 @@ func TestCommandsWithNothingToRevokeWait(t *testing.T) {
 		if strings.Contains(out, "the-command-waited") != waits {
 			t.Errorf("%s: want waits = %t:\n%s", line, waits, out)
 		}
+		if waits && strings.Contains(out, "no changes") {
+			t.Errorf("%s reports success although its wait failed:\n%s", line, out)
+		}
 	}
 }
 
