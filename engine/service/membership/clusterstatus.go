@@ -194,6 +194,8 @@ func (s *Service) statusOf(ctx context.Context, view usecase.View) (*ClusterStat
 		status.FaultTolerance = blameDisks(status.FaultTolerance, slow, unreachable)
 	} else if majorityRuns && status.Quorum.Spare() < 0 {
 		status.FaultTolerance = describeSharedFault(status.Quorum, unhealthy)
+	} else if len(unhealthy) > 0 && len(unreachable) == 0 {
+		status.FaultTolerance = adviseRepair(status.FaultTolerance, unhealthy)
 	}
 	status.Upgrade, status.Backups = s.Upgrade(), s.backups.BackupSummary()
 	if status.Upgrade != nil {

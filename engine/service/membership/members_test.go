@@ -36,7 +36,7 @@ func TestFaultToleranceInWords(t *testing.T) {
 		"five":            {[]string{"node_1", "node_2", "node_3", "node_4", "node_5"}, "node_1", 5, 2, "2 of 5 nodes can fail"},
 		"one of five":     {[]string{"node_1", "node_2", "-node_3", "node_4", "node_5"}, "node_1", 5, 1, "4 of 5 nodes are healthy: the cluster tolerates the failure of 1 more; start, repair or replace host-3"},
 		"one of three":    {[]string{"node_1", "node_2", "-node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops all requests, including encryption; start, repair or replace host-3"},
-		"not healthy":     {[]string{"node_1", "node_2", "!node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops all requests, including encryption; start, repair or replace host-3"},
+		"not healthy":     {[]string{"node_1", "node_2", "!node_3"}, "node_1", 3, 0, "2 of 3 nodes are healthy: one more failure stops all requests, including encryption; fix the problem that"},
 		"two of three":    {[]string{"!node_1", "-node_2", "node_3"}, "node_1", 3, -1, "1 of 3 nodes are healthy, although a majority is running; fix"},
 		"survivor":        {[]string{"!node_1", "-node_2", "-node_3"}, "node_1", 3, -2, "0 of 3 nodes are healthy, which is below quorum: all requests may fail, including encryption; start or repair host-2, host-3, and"},
 		"catching up":     {[]string{"node_1", "+node_2"}, "node_1", 1, 0, "no fault tolerance: this is a single-node cluster; add two nodes; non-voters still catching up: host-2"},

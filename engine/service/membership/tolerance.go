@@ -47,6 +47,13 @@ func describeSharedFault(q Quorum, unhealthy []string) string {
 		"'cryptoserve status' reports on %s", q.Healthy, q.Voters, strings.Join(unhealthy, ", "))
 }
 
+// adviseRepair replaces the advice in a result of describeFaultTolerance if all voters are running. A node without its
+// HSM, for example, could not start again.
+func adviseRepair(tolerance string, unhealthy []string) string {
+	problem, _, _ := strings.Cut(tolerance, "; ")
+	return problem + "; fix the problem that 'cryptoserve cluster status' reports for " + strings.Join(unhealthy, ", ")
+}
+
 // disruptiveWrite is the duration of a Raft log write that can cost a node its place in the quorum.
 const disruptiveWrite = 750 * time.Millisecond
 
