@@ -25,6 +25,9 @@ const (
 // settleTime is how long a fault must be over before a node that has stepped back is ready again.
 func settleTime() time.Duration { return timing(5*time.Second, 500*time.Millisecond) }
 
+// sharedFaultSpread is how much later than its peers a node may recover from a fault that all had.
+func sharedFaultSpread() time.Duration { return 2 * settleTime() }
+
 // stepBack holds the result of its watch method for one kind of fault. The zero value is a node without that fault.
 type stepBack struct {
 	affected atomic.Bool // the node has the fault, or is waiting for settleTime
@@ -34,26 +37,27 @@ type stepBack struct {
 // watch updates s until ctx is canceled. A fault that the peers shared needs no settleTime, because it ends on each node
 // at a slightly different time, and the first node would get all clients.
 func (s *stepBack) watch(ctx context.Context, hasFault func() bool, hasBetterPeer func(context.Context) bool) {
-	var lastFault time.Time
-	var shared bool
+	var lastFault, lastWithoutBetterPeer time.Time
 
 	for {
 		faulty := hasFault()
 		if faulty {
 			lastFault = time.Now()
 		}
+		shared := lastFault.Sub(lastWithoutBetterPeer) < sharedFaultSpread()
 		settling := s.active.Load() && !shared && time.Since(lastFault) < settleTime()
 
 		pause := faultWatchInterval
 		if faulty || settling {
 			s.affected.Store(true)
 			s.active.Store(hasBetterPeer(ctx))
-			shared = shared || !s.active.Load()
+			if !s.active.Load() {
+				lastWithoutBetterPeer = time.Now()
+			}
 			pause = peerWatchInterval
 		} else {
 			s.active.Store(false)
 			s.affected.Store(false)
-			shared = false
 		}
 
 		select {

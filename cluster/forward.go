@@ -62,7 +62,7 @@ func (n *Node) replicate(ctx context.Context, encoded []byte, fenced bool) (comm
 		return command.Outcome{}, fault.Wrap(fault.LedgerUnavailable, opPropose,
 			"the write was committed, but this node has not applied it yet; check the result before retrying", err)
 	}
-	if !revoked(fenced, outcome) {
+	if !fenced || outcome.Refused != 0 {
 		return outcome, nil
 	}
 	return n.awaitFence(ctx, index, outcome)

@@ -137,7 +137,7 @@ func (n *Node) commitSolo(ctx context.Context, encoded []byte, fenced bool) (com
 	if err != nil {
 		return command.Outcome{}, n.raftError(err)
 	}
-	if !revoked(fenced, outcome) || n.solo.Load() {
+	if !fenced || outcome.Refused != 0 || n.solo.Load() {
 		return outcome, nil // still the only node, so there is no peer to wait for
 	}
 	return n.awaitFence(ctx, index, outcome)

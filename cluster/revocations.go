@@ -6,19 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"cryptoserve/cluster/state"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/sys/deadline"
 )
-
-// revoked reports whether a command has revoked a permission. "fenced" is whether it does so if it is accepted.
-func revoked(fenced bool, outcome command.Outcome) bool {
-	if outcome.Refused != 0 {
-		return outcome.Cause == state.CauseReuse // the only rejection that revokes something
-	}
-	return fenced
-}
 
 // awaitFence blocks until no node serves from a state older than index.
 func (n *Node) awaitFence(ctx context.Context, index uint64, outcome command.Outcome) (command.Outcome, error) {

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"cryptoserve/cluster/fence"
-	"cryptoserve/cluster/state"
-	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 )
@@ -85,22 +83,6 @@ func TestRepeatIgnoresSettledRevocation(t *testing.T) {
 		g.net.Isolate(cut.cfg.NodeID)
 		if waited, err := n.AwaitRevocations(testContext(t)); err != nil || waited != 0 {
 			t.Errorf("waited %v, %v", waited, err)
-		}
-	})
-}
-
-func TestInvariant04RefreshTokenReuseWaits(t *testing.T) {
-	withFaultyCluster(t, func(t *testing.T, g faultyCluster) {
-		leader, cut := g.leader(), g.follower()
-		mustPropose(t, leader, statetest.NewRefresh("ten-a", "app-1", "ref-stolen", 1, 1, 30))
-		g.net.Isolate(cut.cfg.NodeID)
-
-		reuse := command.RotateRefresh{Family: "ref-stolen", Presented: [32]byte{9}, Next: [32]byte{8}, At: 2, ExpiresAt: 30}
-		if outcome, _ := leader.Propose(testContext(t), reuse); outcome.Cause != state.CauseReuse {
-			t.Fatalf("got %+v, want a rejection for reuse", outcome)
-		}
-		if cut.Current() {
-			t.Error("the rejection returned while a partitioned node held a lease")
 		}
 	})
 }

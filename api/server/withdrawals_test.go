@@ -102,3 +102,22 @@ func TestWhichRequestsWaitForRevocations(t *testing.T) {
 		t.Errorf("KMIP Destroy: got %v", err)
 	}
 }
+
+func TestInvariant04RefreshTokenReuseWaits(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.interruptRevocationWaits()
+
+	refresh := func(token string) response {
+		return f.do(t, http.MethodPost, refreshPath, `{"refresh_token":"`+token+`"}`, func(r *http.Request) { r.Header.Del("Authorization") })
+	}
+	first := f.refreshToken()
+	second := decodeResponse[wire.RefreshResponse](t, refresh(first), http.StatusOK).RefreshToken
+	decodeResponse[wire.RefreshResponse](t, refresh(second), http.StatusOK)
+
+	for _, attempt := range []string{"the reuse", "its repeat"} {
+		if a := refresh(first); !waitedForRevocations(a) {
+			t.Errorf("%s did not wait: %s: %.200s", attempt, a.Status, a.body)
+		}
+	}
+}

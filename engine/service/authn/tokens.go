@@ -81,6 +81,20 @@ type RefreshRotation struct {
 // presented token's successor has already been used, RotateRefresh revokes the whole family and returns
 // fault.Unauthenticated. The caller must have verified the token's signature.
 func (s *Service) RotateRefresh(ctx context.Context, c *usecase.Call, rotation RefreshRotation) error {
+	outcome := s.rotateRefresh(ctx, c, rotation)
+
+	family := s.store.View().RefreshFamily(rotation.Family)
+	confirmsRevocation := fault.Of(outcome) == fault.Unauthenticated && family != nil && family.Revoked
+	if !confirmsRevocation {
+		return outcome
+	}
+
+	// The audit record is already written, so a thief cannot hide the reuse by hanging up.
+	_, err := s.store.AwaitRevocations(ctx)
+	return cmp.Or(err, outcome)
+}
+
+func (s *Service) rotateRefresh(ctx context.Context, c *usecase.Call, rotation RefreshRotation) error {
 	r := c.Begin(rbac.RefreshToken)
 	r.Resource = rotation.Family
 	err := s.base.RequireUpToDate(ctx, c, nil)
