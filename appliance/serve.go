@@ -205,7 +205,7 @@ func (n *node) newAPIServer() (*server.Server, error) {
 		Health: n.health, HealthReport: n.healthReport, Ready: n.ready, Standby: n.cluster.Standby,
 		Sealing: n.sealing.done(), FillHint: n.fillHint, AuditStalled: n.audit.Stalled, DiskProblem: n.cluster.DiskProblem,
 		Stopped: n.stopped, Refuses: n.refusal, AwaitSettings: n.awaitSettings, Log: n.log.With("part", "api"),
-		TLS: tlsConfig, ProxyProtocol: proxyProtocol, SteppedBack: n.steppedBack, Started: n.started.done(),
+		TLS: tlsConfig, ProxyProtocol: proxyProtocol, SteppedBack: n.releasesClients, Started: n.started.done(),
 		SignIn: signIn.SignIn, Rules: signIn.Rules, BaseURL: signIn.BaseURL, Passkeys: signIn.Passkeys,
 		SpoolDir: n.cfg.Dir().Path("spool"), ServiceURL: func() string { return n.config().ServiceURL() },
 		Vault: vaultConfig(c), KMIPAddress: n.kmipAddress, Limits: apiLimits(&c.Limits),

@@ -20,6 +20,10 @@ import (
 const (
 	faultWatchInterval = 50 * time.Millisecond  // how often a cached status is read
 	peerWatchInterval  = 200 * time.Millisecond // the pause between polls of the peers during a fault
+
+	// releaseDelay lets the peers check their own HSMs, which they do once a second by default. A peer that has lost its
+	// HSM without noticing would fail the handshake of a released client.
+	releaseDelay = 1500 * time.Millisecond
 )
 
 // settleTime is how long a fault must be over before a node that has stepped back is ready again.
@@ -32,12 +36,14 @@ func sharedFaultSpread() time.Duration { return 2 * settleTime() }
 type stepBack struct {
 	affected atomic.Bool // the node has the fault, or is waiting for settleTime
 	active   atomic.Bool // the node has stepped back; implies affected
+	releases atomic.Bool // it has been active for releaseDelay, and closes connections even after a success
 }
 
 // watch updates s until ctx is canceled. A fault that the peers shared needs no settleTime, because it ends on each node
 // at a slightly different time, and the first node would get all clients.
 func (s *stepBack) watch(ctx context.Context, hasFault func() bool, hasBetterPeer func(context.Context) bool) {
 	var lastFault, lastWithoutBetterPeer time.Time
+	lastInactive := time.Now()
 
 	for {
 		faulty := hasFault()
@@ -59,6 +65,11 @@ func (s *stepBack) watch(ctx context.Context, hasFault func() bool, hasBetterPee
 			s.active.Store(false)
 			s.affected.Store(false)
 		}
+
+		if !s.active.Load() {
+			lastInactive = time.Now()
+		}
+		s.releases.Store(time.Since(lastInactive) >= releaseDelay)
 
 		select {
 		case <-ctx.Done():
@@ -89,4 +100,6 @@ func (n *node) watchSlowDisk(ctx context.Context) {
 	n.slowDisk.watch(ctx, isSlow, func(ctx context.Context) bool { return n.cluster.AnyOtherVoter(ctx, faster) })
 }
 
-func (n *node) steppedBack() bool { return n.hsmOutage.active.Load() || n.slowDisk.active.Load() }
+func (n *node) releasesClients() bool {
+	return n.hsmOutage.releases.Load() || n.slowDisk.releases.Load()
+}

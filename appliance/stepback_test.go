@@ -81,6 +81,27 @@ func TestNodeReturnsOnceItsHSMHasSettled(t *testing.T) {
 	})
 }
 
+func TestSharedOutageReleasesNoClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := watchedPair(t.Context())
+
+		a.lacksHSM.Store(true)
+		time.AfterFunc(time.Second, func() { b.lacksHSM.Store(true) }) // at its next health check
+		for range 300 {
+			time.Sleep(10 * time.Millisecond)
+			if a.releases.Load() || b.releases.Load() {
+				t.Fatal("a node released its clients")
+			}
+		}
+
+		b.lacksHSM.Store(false)
+		time.Sleep(2 * releaseDelay)
+		if !a.releases.Load() {
+			t.Error("the only node without an HSM keeps its clients")
+		}
+	})
+}
+
 func TestNodesReturnTogetherFromASharedOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := watchedPair(t.Context())

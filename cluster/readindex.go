@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,9 +15,15 @@ import (
 // Unlike Raft's VerifyLeader, it counts only voters, and only responses to requests that it sent after the call began.
 // Unlike a lease, it needs no clock. The requests bypass Raft's main goroutine, so they never wait for a disk.
 
+// confirmationTime is how long the leader waits for the voters before it also tries the log. Raft's streams may work while
+// the connections for peer RPCs do not, as just after a partition.
+const confirmationTime = 100 * time.Millisecond
+
 var (
-	errNotLeader = errors.New("the contacted node is not the leader")
-	errLaterTerm = errors.New("a later term has begun")
+	errUnconfirmed = errors.New("no quorum has confirmed the leader")
+	errConfirmed   = errors.New("a quorum has confirmed the leader")
+	errNotLeader   = errors.New("the contacted node is not the leader")
+	errLaterTerm   = errors.New("a later term has begun")
 )
 
 // readIndex returns an index that covers everything committed before the call.
@@ -58,7 +65,7 @@ func (n *Node) serveReadIndex(ctx context.Context, applied uint64) (uint64, erro
 	return index, nil
 }
 
-// leaderBarrier returns the commit index if a quorum confirms it, and otherwise the index of a new entry.
+// leaderBarrier returns the commit index once a quorum has confirmed it, or the index of a new entry if that commits first.
 func (n *Node) leaderBarrier() (uint64, error) {
 	term := n.raft.CurrentTerm()
 	leadsInTerm := n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
@@ -71,20 +78,36 @@ func (n *Node) leaderBarrier() (uint64, error) {
 
 	// A new leader learns what its predecessors committed only by committing an entry. The log of a single node has no
 	// ticks, so it may end with one of Raft's own entries, which the state machine never sees.
-	usable := n.fsm.appliedTerm.Load() == term && !n.solo.Load()
-	index := n.raft.CommitIndex()
+	if n.fsm.appliedTerm.Load() != term || n.solo.Load() {
+		return n.appendBarrier(ctx, false)
+	}
 
-	if usable && n.confirmsTerm(ctx, term) {
-		return index, nil
+	committed := n.raft.CommitIndex()
+	racing, finish := context.WithCancelCause(ctx)
+	defer finish(nil)
+
+	go func() {
+		if n.confirmsTerm(racing, term) {
+			finish(errConfirmed)
+		}
+	}()
+
+	appended, err := n.appendBarrierAfter(racing, confirmationTime)
+	if errors.Is(context.Cause(racing), errConfirmed) {
+		return committed, nil
+	}
+	return appended, err
+}
+
+func (n *Node) appendBarrierAfter(ctx context.Context, delay time.Duration) (uint64, error) {
+	if !n.sleep(ctx, delay) {
+		return 0, errors.Join(errUnconfirmed, context.Cause(ctx))
 	}
 	return n.appendBarrier(ctx, false)
 }
 
 // confirmsTerm reports whether a quorum of voters responds that no later term has begun. It waits for no other voter.
 func (n *Node) confirmsTerm(ctx context.Context, term uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
-	defer cancel()
-
 	voters := voterIDs(n.servers())
 	results := make(chan error, len(voters))
 	for _, id := range voters {

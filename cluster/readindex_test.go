@@ -113,7 +113,7 @@ func TestBarrierUsesTheLogIfTheVotersDoNotRespond(t *testing.T) {
 		g.net.DropResponses(func(_, _, method string) bool { return method == methodTerm })
 
 		for id, n := range g.nodes {
-			if err := barrierWithin(t, n, 2*rpcTimeout); err != nil {
+			if err := barrierWithin(t, n, 2*confirmationTime); err != nil {
 				t.Errorf("%s: %v", id, err)
 			}
 		}

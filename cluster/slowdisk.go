@@ -54,8 +54,13 @@ func (n *Node) writeTimes() writeTimes {
 	return times
 }
 
-// SlowWrite returns how long this node's writes have been taking at best, and whether that can make it slow.
+// SlowWrite returns how long this node's writes have been taking at best, and whether that can make it slow. A stalled or
+// full disk counts, because the node is about to lose its lease.
 func (n *Node) SlowWrite() (write time.Duration, slow bool) {
+	if n.diskStalled() || n.storage.Full() {
+		return max(n.storage.Latency().Pending, n.cfg.timing().stall), true
+	}
+
 	write = n.storage.PersistentLatency()
 	return write, write >= slowWrite
 }

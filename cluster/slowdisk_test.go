@@ -196,6 +196,18 @@ func TestOnlyASlowNodeHasAFasterPeer(t *testing.T) {
 	})
 }
 
+func TestStalledDiskIsSlowBeforeTheLeaseExpires(t *testing.T) {
+	withFaultyCluster(t, func(t *testing.T, g faultyCluster) {
+		stalled := g.follower()
+		g.of(stalled).frozen.Store(true)
+		time.Sleep(stallTimeout + time.Second)
+
+		if write, slow := stalled.SlowWrite(); !slow || !stalled.Current() {
+			t.Errorf("got writes of %v and %v of the lease left, want a slow node with a lease", write, stalled.LeaseLeft())
+		}
+	})
+}
+
 func TestHeldEntriesWaitForTheRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w watchdog

@@ -139,7 +139,7 @@ const outOfSpace = ".db: no space left"
 // fillFollower fills the data disk, and then writes large secrets until the follower has used up the free pages in its
 // files.
 func fillFollower(t targets) injection {
-	const valueBytes, logBytes = 100_000, 1 << 20
+	const valueBytes, logBytes = 60_000, 1 << 20
 	full, s := fillData(t.follower), t.site
 
 	overflow := func() error {
