@@ -62,7 +62,7 @@ type operation struct {
 	run    func(v *request, target string, f formValues) (outcome, error)
 	// returnURL returns the page that shows the result.
 	returnURL func(target string) string
-	// notice is the success message shown on the page at returnURL.
+	// notice is shown if the outcome has none.
 	notice string
 	// arguments, if set, returns the words that replace {} in command.
 	arguments func(target string) []string
@@ -76,6 +76,7 @@ func explanation(line string) func(*request, string) ([]string, error) {
 // outcome is the result of an operation. If it has no sections, approval or preview, the browser is redirected to the
 // return URL.
 type outcome struct {
+	notice    notice         // see done and notDone
 	sections  []section      // displayed once, in the POST response
 	approval  *wire.Approval // set if the operation awaits approval
 	preview   *alert         // if set, shown above the form, which keeps its input
@@ -321,6 +322,7 @@ func runOperation(v *request) (*page, error) {
 	if out.returnURL != "" {
 		back = out.returnURL
 	}
+	out.notice = cmp.Or(out.notice, notice{"good", cmp.Or(a.notice, "Done.")})
 	switch {
 	case out.sent:
 		return nil, nil //nolint:nilnil // the response has been written
@@ -331,17 +333,12 @@ func runOperation(v *request) (*page, error) {
 		p.Sections = append(out.sections, p.Sections...)
 		return p, nil
 	case len(out.sections) > 0:
-		done := a.notice
-		if done == "" {
-			done = "Done."
-		}
 		if next := out.sections[len(out.sections)-1].Form; next == nil || next.CancelURL == "" { // no other way back
 			out.sections = append(out.sections, section{Buttons: []link{{Text: "Continue", URL: back, Primary: true}}})
 		}
-		return &page{Title: done, Sections: out.sections}, nil
+		return &page{Title: out.notice.Text, Sections: out.sections}, nil
 	default:
-		// #nosec G710 -- every return URL is built below the console's own path
-		http.Redirect(v.w, v.r, withNotice(back, a.name), http.StatusSeeOther)
+		v.redirectWithNotice(back, out.notice)
 		return nil, nil //nolint:nilnil // the response has been written
 	}
 }
@@ -424,29 +421,4 @@ func pendingApprovalPage(a *wire.Approval) *page {
 			Buttons: []link{{Text: "View request", URL: pageURL("approvals", a.ID), Primary: true}},
 		}},
 	}
-}
-
-// withNotice adds the name of a completed operation to a URL, so that the target page shows its success message.
-func withNotice(to, name string) string {
-	separator := "?"
-	if strings.Contains(to, "?") {
-		separator = "&"
-	}
-	return to + separator + "did=" + name
-}
-
-func noticeOf(v *request) string {
-	if v.query(currentParameter) != "" { // the page of a rollout shows the step's progress instead
-		return ""
-	}
-	// A link from another site must not be able to trigger a success message. Older browsers do not send Sec-Fetch-Site.
-	from := v.r.Header.Get("Sec-Fetch-Site")
-	if a := operationsByName[v.query("did")]; a != nil && v.r.Method == http.MethodGet &&
-		(from == "" || from == "same-origin") {
-		if a.notice != "" {
-			return a.notice
-		}
-		return "Done."
-	}
-	return ""
 }

@@ -104,7 +104,7 @@ type layoutData struct {
 	Theme        string
 	CurrentURL   string // return URL for the theme switcher
 	Search       string
-	Notice       string // success message of the preceding operation
+	Notice       *notice // the result of the preceding operation
 	Site         Site
 }
 
@@ -119,7 +119,7 @@ func (c *Console) render(v *request, status int, p *page) {
 		return
 	}
 	f := layoutData{
-		page: p, Theme: themeOf(v.r), CurrentURL: v.r.URL.RequestURI(), Search: v.query("q"), Notice: noticeOf(v),
+		page: p, Theme: themeOf(v.r), CurrentURL: v.r.URL.RequestURI(), Search: v.query("q"), Notice: v.takeNotice(),
 		Site: c.site,
 	}
 	if v.user != nil {

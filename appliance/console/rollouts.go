@@ -295,7 +295,7 @@ func upgradePage(v *request) (*page, error) {
 		p.LiveURL, p.Buttons = back, []link{{Text: "Refresh", URL: back}}
 	case allDone(progress.Steps) && install.State != procedure.Waiting:
 		finalize = stepRow(procedure.Step{Name: "Finalize the upgrade", State: procedure.Done})
-		if p.Alert == nil && noticeOf(v) == "" {
+		if p.Alert == nil && v.notice() == nil {
 			p.Alert = &alert{Level: "good", Lines: []string{"Every node runs its installed version."}}
 		}
 	case c.Upgrade == "" && !q.Has(currentParameter) && noKnownUpgrade(&c):

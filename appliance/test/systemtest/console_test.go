@@ -17,6 +17,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,8 +38,26 @@ func browse(t *testing.T, d *daemon, token string) *browser {
 	transport := d.transport()
 	t.Cleanup(transport.CloseIdleConnections)
 	return &browser{t: t, d: d, token: token, client: &http.Client{
-		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Jar: &noticeJar{}, Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+}
+
+// noticeJar keeps only the cookie of a notice, because tests choose the session.
+type noticeJar struct{ notice atomic.Pointer[http.Cookie] }
+
+func (j *noticeJar) SetCookies(_ *url.URL, cookies []*http.Cookie) {
+	for _, cookie := range cookies {
+		if cookie.Name == "__Host-notice" {
+			j.notice.Store(cookie)
+		}
+	}
+}
+
+func (j *noticeJar) Cookies(*url.URL) []*http.Cookie {
+	if cookie := j.notice.Load(); cookie != nil && cookie.MaxAge > 0 {
+		return []*http.Cookie{cookie}
+	}
+	return nil
 }
 
 // open requests a page or submits a form to it.
@@ -208,8 +227,16 @@ func TestConsoleActs(t *testing.T) {
 	made.Set("name", "invoices")
 	made.Set("days", "30")
 	resp, text := b.open("/console/do/create-context/", made)
-	if resp.StatusCode != http.StatusSeeOther || resp.Header.Get("Location") != "/console/contexts/invoices?did=create-context" {
+	if resp.StatusCode != http.StatusSeeOther || resp.Header.Get("Location") != "/console/contexts/invoices" {
 		t.Fatalf("make a context: %s %s %s", resp.Status, resp.Header, text)
+	}
+	for _, visit := range []struct {
+		path   string
+		notice bool
+	}{{"/console/contexts", false}, {"/console/contexts/invoices", true}, {"/console/contexts/invoices", false}} {
+		if _, text := b.open(visit.path, nil); strings.Contains(text, `class="alert good"`) != visit.notice {
+			t.Errorf("%s: notice shown = %t, want it once, on the context's page", visit.path, !visit.notice)
+		}
 	}
 	if resp, text = b.open("/console/do/create-context/", made); resp.StatusCode != http.StatusOK || !strings.Contains(text, `value="invoices"`) {
 		t.Errorf("the same name again: %s, want the form with what was typed: %s", resp.Status, text)
@@ -256,11 +283,6 @@ func TestConsoleActs(t *testing.T) {
 	change.Set("description", "what is older")
 	if _, text := b.open("/console/do/change-context/invoices", change); !strings.Contains(text, "No changes were made") || !strings.Contains(text, "what the colleague wrote") {
 		t.Errorf("an old form undoes a change: %s", text)
-	}
-	for site, want := range map[string]bool{"same-origin": true, "cross-site": false} {
-		if _, text := b.open("/console/contexts?did=seal-all", nil, "Sec-Fetch-Site", site); strings.Contains(text, `class="alert good"`) != want {
-			t.Errorf("%s link: success message shown = %t, want %t", site, !want, want)
-		}
 	}
 
 	remove := b.plan("/console/do/delete-context/invoices")
