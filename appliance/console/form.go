@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,6 +66,7 @@ type field struct {
 	Picker            pickerSpec // set by request.picker
 	Retained          string     // the stored value of a number whose reduction deletes data
 	LocalDate         bool       // a date is in the time zone in which the page shows times
+	Aliases           []string   // the API fields and CLI flags that errors use for this field, if they differ from Name
 	Invalid           bool       // the alert above the form says why
 }
 
@@ -95,8 +95,14 @@ func choices(chosen []string, values ...string) []choice {
 // formValues are the submitted values of a form.
 type formValues struct{ url.Values }
 
-// text returns a field's value without surrounding whitespace, which pasted text often has.
-func (f formValues) text(name string) string { return strings.TrimSpace(f.Get(name)) }
+// text returns a field's value without surrounding whitespace, which pasted text often has. An unchanged value stays as
+// it is stored.
+func (f formValues) text(name string) string {
+	if f.unchanged(name) {
+		return f.Get(name)
+	}
+	return strings.TrimSpace(f.Get(name))
+}
 
 func (f formValues) checked(name string) bool { return f.Get(name) != "" }
 
@@ -127,29 +133,6 @@ func (f formValues) numberBetween(name string, low, high int) (int, error) {
 type fieldError struct{ field, detail string }
 
 func (e *fieldError) Error() string { return e.field + " " + e.detail }
-
-// labelOf returns the label of the named field, or the name if the form has no such field.
-func labelOf(fields []field, name string) string {
-	for _, f := range fields {
-		if f.Name == name && f.Label != "" {
-			return f.Label
-		}
-	}
-	return name
-}
-
-// apiFieldName matches the API field names that cannot be mistaken for ordinary words.
-var apiFieldName = regexp.MustCompile(`\b(csr|[a-z]+(_[a-z]+)+)\b`)
-
-// withLabels replaces the names of form fields in the detail of an API error with their quoted labels.
-func withLabels(fields []field, detail string) string {
-	return apiFieldName.ReplaceAllStringFunc(detail, func(name string) string {
-		if label := labelOf(fields, name); label != name {
-			return "“" + label + "”"
-		}
-		return name
-	})
-}
 
 // withSubmitted returns a copy of the fields, filled in with the submitted values. Password fields are left empty.
 func withSubmitted(fields []field, f formValues) []field {

@@ -25,6 +25,8 @@ type notice struct {
 	Text  string
 }
 
+func (n notice) alert() *alert { return &alert{Level: n.Level, Lines: []string{n.Text}} }
+
 // done returns the outcome of an operation that has taken effect.
 func done(format string, args ...any) outcome {
 	return outcome{notice: notice{"good", fmt.Sprintf(format, args...)}}

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/impact"
 	"cryptoserve/engine/access/rbac"
@@ -169,7 +166,9 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	}
 	hasInputs := len(f.Fields) > 0 // before the confirmation, which changes no result
 
-	f.Hidden = []field{{Name: "plan", Value: digest(f.Fields) + "." + planDigest}}
+	state := newFormState(digest(f.Fields), f.Fields, submitted)
+	state.plan = planDigest
+	f.Hidden = []field{{Name: stateField, Value: state.String()}}
 	if why != nil && why.Override != "" {
 		f.Hidden = append(f.Hidden, field{Name: overrideField, Value: why.Override})
 		f.Button += " anyway"
@@ -281,144 +280,4 @@ func (a *operation) backURL(v *request, target string) string {
 func digest(of any) string {
 	hash := sha256.Sum256(fmt.Appendf(nil, "%+q", of))
 	return hex.EncodeToString(hash[:8])
-}
-
-// runOperation handles the submitted form of an operation.
-func runOperation(v *request) (*page, error) {
-	a := operationsByName[v.pathValue("act")]
-	if a == nil {
-		return nil, errNotFound
-	}
-	v.permission = a.permission
-	target := v.pathValue("target")
-	submitted := formValues{v.r.PostForm}
-	var fields []field
-	if a.fields != nil {
-		var err error
-		if fields, err = a.fields(v, target); err != nil {
-			return nil, err
-		}
-	}
-	if submitted.Has(suggestButton) && strings.HasPrefix(submitted.Get("plan"), digest(fields)+".") { // not stale
-		return a.page(v, target, &submitted, nil)
-	}
-	if why, err := a.checkSubmission(v, target, fields, submitted); why != nil || err != nil {
-		if err != nil {
-			return nil, err
-		}
-		if why == staleFormAlert { // discard input that was based on outdated values
-			return a.page(v, target, nil, why)
-		}
-		return a.page(v, target, &submitted, why)
-	}
-	out, err := a.run(v, target, submitted)
-	if err != nil {
-		if why := v.formAlert(err, fields...); why != nil {
-			return a.page(v, target, &submitted, why)
-		}
-		return nil, err
-	}
-	back := a.backURL(v, target)
-	if out.returnURL != "" {
-		back = out.returnURL
-	}
-	out.notice = cmp.Or(out.notice, notice{"good", cmp.Or(a.notice, "Done.")})
-	switch {
-	case out.sent:
-		return nil, nil //nolint:nilnil // the response has been written
-	case out.preview != nil:
-		return a.page(v, target, &submitted, out.preview)
-	case out.approval != nil:
-		p := pendingApprovalPage(out.approval)
-		p.Sections = append(out.sections, p.Sections...)
-		return p, nil
-	case len(out.sections) > 0:
-		if next := out.sections[len(out.sections)-1].Form; next == nil || next.CancelURL == "" { // no other way back
-			out.sections = append(out.sections, section{Buttons: []link{{Text: "Continue", URL: back, Primary: true}}})
-		}
-		return &page{Title: out.notice.Text, Sections: out.sections}, nil
-	default:
-		v.redirectWithNotice(back, out.notice)
-		return nil, nil //nolint:nilnil // the response has been written
-	}
-}
-
-// staleFormAlert is shown if the stored values that a form edits were changed after the form was rendered.
-var staleFormAlert = &alert{
-	Level: "warn", Lines: []string{"These settings changed after you opened the page. No changes were made."},
-	Next: "Review the current values and submit the form again.",
-}
-
-// changedPlanAlert is shown if the effects of an operation have changed since its form was rendered.
-var changedPlanAlert = &alert{
-	Level: "warn", Lines: []string{"The effects of this operation have changed. No changes were made."},
-	Next: "Review the updated effects and submit the form again.",
-}
-
-// checkSubmission returns an alert if the operation must not run yet. That is the case if its effects have changed
-// since the page was rendered, or if the user did not type the target's name when required.
-func (a *operation) checkSubmission(v *request, target string, current []field, submitted formValues) (*alert, error) {
-	before, seen, _ := strings.Cut(submitted.Get("plan"), ".")
-	if before != digest(current) || seen == "" {
-		return staleFormAlert, nil
-	}
-	if a.plan == nil && a.planName != "" { // the node verifies the plan digest
-		v.ctx = client.WithPlan(v.ctx, seen)
-	} else if _, now, err := a.effects(v, target); err != nil {
-		return nil, err
-	} else if now != seen { // form values can also change the plan
-		return changedPlanAlert, nil
-	}
-	name, err := a.displayName(v, target)
-	if err != nil {
-		return nil, err
-	}
-	if a.needsConfirmation(name) && asDisplayed(submitted.text("confirm")) != asDisplayed(name) {
-		return &alert{Level: "warn", Lines: []string{"The confirmation text does not match " + name + ". No changes were made."}}, nil
-	}
-	return nil, nil //nolint:nilnil // the operation may run
-}
-
-// asDisplayed returns a name as a user sees it. Browsers collapse spaces, which a secret's path can have anywhere.
-func asDisplayed(name string) string { return strings.Join(strings.Fields(revealControls(name)), " ") }
-
-// formAlert converts an error to an alert to show above the form, so that the user can correct and resubmit the form.
-// It returns nil if resubmitting would not help, because the user must sign in or the node has failed. The alert
-// refers to the given fields by their labels.
-func (v *request) formAlert(err error, fields ...field) *alert {
-	var answer *fieldError
-	if errors.As(err, &answer) {
-		line := sentence(labelOf(fields, answer.field) + " " + answer.detail)
-		return &alert{Level: "bad", Lines: []string{line}, Invalid: []string{answer.field}}
-	}
-	var apiErr *client.Error
-	if errors.As(err, &apiErr) && apiErr.ActPlan != nil {
-		return changedPlanAlert
-	}
-	if apiErr != nil && apiErr.Status != http.StatusUnauthorized {
-		labeled := *apiErr
-		labeled.Fields = nil
-		var invalid []string
-		for _, f := range apiErr.Fields {
-			invalid = append(invalid, f.Field)
-			labeled.Fields = append(labeled.Fields, wire.ProblemField{Field: labelOf(fields, f.Field), Detail: withLabels(fields, f.Detail)})
-		}
-		why := v.errorAlert(&labeled)
-		why.Invalid = invalid
-		return why
-	}
-	return nil
-}
-
-func pendingApprovalPage(a *wire.Approval) *page {
-	return &page{
-		Title: "Approval required",
-		Alert: &alert{Level: "notice", Lines: []string{
-			"No changes have been made yet. The request needs " + plural(a.Required,
-				"approval") + " by " + timeCell(a.ExpiresAt).Text + ".",
-		}},
-		Sections: []section{{
-			Buttons: []link{{Text: "View request", URL: pageURL("approvals", a.ID), Primary: true}},
-		}},
-	}
 }

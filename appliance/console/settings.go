@@ -137,6 +137,15 @@ func roleNames(roles []entity.Role) []string {
 	return names
 }
 
+// tenantNumbers returns the names of the form's number fields.
+func tenantNumbers() []string {
+	names := []string{"subject", "subject-burst", "context", "context-burst", "wait", "resident"}
+	for _, name := range approvable {
+		names = append(names, "approvers-"+name)
+	}
+	return names
+}
+
 func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 	s, err := readEdited(v, v.api.Settings)
 	if err != nil {
@@ -145,10 +154,7 @@ func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 	ctx := client.WithBase(v.ctx, s)
 
 	numbers := map[string]int{}
-	for name := range f.Values {
-		if name == "reason" || name == "plan" || name == passkeyRoles || name == operatorScope || name == transitFormat {
-			continue
-		}
+	for _, name := range tenantNumbers() {
 		if numbers[name], err = f.number(name); err != nil {
 			return outcome{}, err
 		}

@@ -106,6 +106,17 @@ func (e *settingsEditor) storedDigest() string {
 	return digest(clustersettings.Values(e.stored).Encode())
 }
 
+// storedFields returns the stored values that the form shows, which exclude secrets.
+func (e *settingsEditor) storedFields() (fields []field) {
+	for _, f := range e.fields {
+		if !f.Secret {
+			value := settingsform.Text(f.Get(e.stored))
+			fields = append(fields, field{Name: f.Name, Label: f.Label(), Kind: textareaField, Value: value})
+		}
+	}
+	return fields
+}
+
 func settingsGroupPage(v *request) (*page, error) {
 	e, err := newSettingsEditor(v)
 	if err != nil {
@@ -121,14 +132,19 @@ func submitSettings(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.r.PostForm.Get("plan") != e.storedDigest() {
-		return e.page(staleFormAlert), nil
-	}
+
 	e.input = formValues{v.r.PostForm}
+	var stale *alert
+	if e.input.state().content != e.storedDigest() {
+		stale = e.input.rebase(e.storedFields())
+	}
+
 	change, err := e.change()
 	switch {
 	case err != nil:
 		return nil, err
+	case stale != nil:
+		return e.page(stale), nil
 	case len(e.invalid) > 0:
 		return e.page(&alert{Level: "bad", Lines: []string{"Correct the marked fields. No changes were made."}}), nil
 	case len(change.Set)+len(change.Unset) == 0:

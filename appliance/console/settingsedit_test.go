@@ -246,7 +246,7 @@ func TestSettingsFormGuards(t *testing.T) {
 
 	b.open("audit").submit("audit.keep", "1d")
 	b.values["audit.keep"] = "2d"
-	b.save().expect("changed after you opened", `value="2d"`)
+	b.save().expect("changed after you opened", `is now: 2d`, `value="1d"`)
 	b.values["audit.keep"] = "400d"
 
 	b.warnings = []string{"Careful."}

@@ -19,7 +19,7 @@ const applySettingsCommand = "cryptoserve cluster settings apply --file FILE"
 // settingsForm is the form of a group of cluster settings or of an entry; see settings.html.
 type settingsForm struct {
 	URL, CancelURL string
-	Plan, Tested   string // see settingsEditor.storedDigest and settingsEditor.tested
+	Plan, Tested   string // see formState and settingsEditor.tested
 	Fields         []settingField
 	Advanced       []settingField // folded, unless AdvancedOpen is set
 	AdvancedOpen   bool
@@ -93,8 +93,10 @@ func (e *settingsEditor) page(why *alert, sections ...section) *page {
 	if e.list == "" {
 		p.Lead = "An empty field uses its value from initial setup, or else its default."
 	}
+
+	state := newFormState(e.storedDigest(), e.storedFields(), &e.input)
 	form := &settingsForm{
-		URL: e.v.r.URL.RequestURI(), CancelURL: p.Parent.URL, Plan: e.storedDigest(), Tested: e.tested,
+		URL: e.v.r.URL.RequestURI(), CancelURL: p.Parent.URL, Plan: state.String(), Tested: e.tested,
 		ReadOnly: !e.v.can(rbac.ChangeClusterSettings), Remove: e.remove, Deletes: e.deletes,
 	}
 	if e.warned {
