@@ -2,6 +2,7 @@ package console
 
 import (
 	"slices"
+	"time"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -50,74 +51,69 @@ func (v *request) passwordRedirect() string {
 	return page
 }
 
-// decideSignIn names the operation that is the second step of approving a device login. Its page shows which client
-// requested the login.
-const decideSignIn = "decide-sign-in"
-
 var accountOperations = []*operation{
-	{
-		name: "change-password", permission: rbac.ChangePassword, label: "Change password", title: "Change your password", returnURL: accountURL,
-		command: "cryptoserve passwd", notice: "Your password was changed and your other sessions were revoked. " +
-			"Remove any passkeys below that you do not recognize.",
-		fields: func(*request, string) ([]field, error) {
-			return []field{
-				{Name: "current", Label: "Current password", Kind: passwordField, Required: true, Autocomplete: "current-password"},
-				{Name: "new", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters."},
-				{Name: "again", Label: "Confirm new password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
-			}, nil
-		},
-		run: func(v *request, _ string, f formValues) (outcome, error) {
-			if f.Get("new") != f.Get("again") {
-				return outcome{}, &fieldError{"the new passwords", "do not match"}
-			}
-			return outcome{}, v.api.ChangePassword(v.ctx, wire.ChangePasswordRequest{Current: f.Get("current"), New: f.Get("new")})
-		},
+	changePasswordOperation, endSessionOperation, enterDeviceCodeOperation, decideDeviceOperation,
+}
+
+var changePasswordOperation = &operation{
+	name:       "change-password",
+	permission: rbac.ChangePassword,
+	label:      "Change password",
+	title:      "Change your password",
+	command:    "cryptoserve passwd",
+	returnURL:  accountURL,
+	plan: func(v *request, _ string) ([]string, error) {
+		pending, err := v.pendingSince(time.Time{})
+		effects := []string{
+			"Changing your password revokes your other sessions. It also cancels your pending invitations and " +
+				"requests, and your approvals of requests that are still pending.",
+		}
+		return append(effects, pending...), err
 	},
-	{
-		name: "end-session", permission: rbac.EndSession, label: "Revoke", title: "Revoke session", returnURL: accountURL, command: "cryptoserve session end {}",
-		notice: "The session was revoked.",
-		run: func(v *request, id string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.EndSession(v.ctx, id)
-		},
+	fields: func(*request, string) ([]field, error) {
+		return []field{
+			{Name: "current", Label: "Current password", Kind: passwordField, Required: true, Autocomplete: "current-password"},
+			{Name: "new", Label: "New password", Kind: passwordField, Required: true, Autocomplete: "new-password", Help: "At least 12 characters."},
+			{Name: "again", Label: "Confirm new password", Kind: passwordField, Required: true, Autocomplete: "new-password"},
+		}, nil
 	},
-	{
-		name: "approve-sign-in", permission: rbac.DecideDevice, label: "Approve device login", title: "Approve device login", button: "Continue",
-		command: "cryptoserve approve-login CODE", returnURL: accountURL,
-		fields: func(v *request, code string) ([]field, error) {
-			return []field{{Name: "code", Label: "Code shown by the client", Kind: textField, Required: true, Value: code}}, nil
-		},
-		run: func(_ *request, _ string, f formValues) (outcome, error) {
-			return outcome{returnURL: (&operation{name: decideSignIn}).url(f.text("code"))}, nil
-		},
-	},
-	{
-		name: decideSignIn, permission: rbac.DecideDevice, label: "Review", title: "Review device login", button: "Submit decision", returnURL: accountURL,
-		command: "cryptoserve approve-login {}", notice: "Your decision was recorded.",
-		plan: func(v *request, code string) ([]string, error) {
-			d, err := v.api.Device(v.ctx, code)
-			if err != nil {
-				return nil, err
-			}
-			return []string{
-				"“" + d.Client + "” at " + d.Source + " requests a login with code " + d.UserCode + ". If you approve, that client can act with all of your permissions.",
-				"Approve only a login that you just started yourself. If someone sent you this code, deny the " +
-					"request.",
-			}, nil
-		},
-		fields: func(*request, string) ([]field, error) {
-			return []field{decisionField(choice{Value: "deny", Label: "Deny"})}, nil
-		},
-		run: func(v *request, code string, f formValues) (outcome, error) {
-			approve, err := f.decision("deny")
-			if err == nil {
-				_, err = v.api.DecideDevice(v.ctx, wire.DecideDeviceRequest{UserCode: code, Approve: approve})
-			}
+	run: func(v *request, _ string, f formValues) (outcome, error) {
+		if f.Get("new") != f.Get("again") {
+			return outcome{}, &fieldError{"the new passwords", "do not match"}
+		}
+
+		pending, err := v.pendingSince(time.Time{})
+		if err != nil {
 			return outcome{}, err
-		},
+		}
+
+		err = v.api.ChangePassword(v.ctx, wire.ChangePasswordRequest{Current: f.Get("current"), New: f.Get("new")})
+		return done("Your password was changed and your other sessions were revoked.%s Remove any passkeys below "+
+			"that you do not recognize.", canceledSummary(pending)), err
 	},
 }
 
-// devicePage serves the verification URL that the CLI prints during a device login (RFC 8628).
-func devicePage(v *request) (*page, error) {
-	return operationsByName["approve-sign-in"].page(v, v.query("code"), nil, nil)
+var endSessionOperation = &operation{
+	name:       "end-session",
+	permission: rbac.EndSession,
+	label:      "Revoke",
+	title:      "Revoke session",
+	command:    "cryptoserve session end {}",
+	returnURL:  accountURL,
+	plan: func(v *request, id string) ([]string, error) {
+		pending, err := v.pendingOfSession(id)
+		effects := []string{
+			"Revoking another session also cancels the pending invitations, requests and approvals that you " +
+				"created in any session since it began, in case it was compromised. Signing out of it cancels nothing.",
+		}
+		return append(effects, pending...), err
+	},
+	run: func(v *request, id string, _ formValues) (outcome, error) {
+		pending, err := v.pendingOfSession(id)
+		if err != nil {
+			return outcome{}, err
+		}
+
+		return done("The session was revoked.%s", canceledSummary(pending)), v.api.EndSession(v.ctx, id)
+	},
 }

@@ -50,6 +50,7 @@ func approvalPage(v *request) (*page, error) {
 		},
 	}
 	p.Sections = append(append(p.Sections, impactSections(&a)...), section{Title: "Decisions", Table: decisionsTable(v, names, a.Decisions)})
+	p.Alert = cmp.Or(cancellationAlert(&a), p.Alert)
 	if a.State == "pending" {
 		if a.Requester == v.user.User.ID {
 			p.Buttons = v.buttons(a.ID, "cancel-approval")

@@ -32,7 +32,7 @@ func TestImpactSectionWarnsAndLinks(t *testing.T) {
 }
 
 func TestDecisionMustBeExplicit(t *testing.T) {
-	for _, name := range []string{"decide-approval", decideSignIn} {
+	for _, name := range []string{"decide-approval", decideDeviceOperation.name} {
 		if _, err := operationsByName[name].run(nil, "id", formValues{}); err == nil {
 			t.Errorf("%s accepts a form without a decision", name)
 		}

@@ -175,6 +175,7 @@ func (c *Console) routes() *http.ServeMux {
 	for _, v := range views() {
 		mux.HandleFunc("GET "+basePath+"/"+v.path, c.authenticated(v.handler()))
 	}
+	mux.HandleFunc("POST "+basePath+"/elements", c.authenticated(submitSample))
 	mux.HandleFunc("GET "+devicePath, c.authenticated(devicePage))
 	mux.HandleFunc("GET "+operationPath+"{act}/{target...}", c.authenticated(operationPage))
 	mux.HandleFunc("POST "+operationPath+"{act}/{target...}", c.authenticated(confirmingWithdrawal(runOperation)))
@@ -245,6 +246,7 @@ func (c *Console) buildPage(v *request, h handler) (*page, error) {
 		p, err := h(v)
 		if p != nil && err == nil {
 			v.loadSuggestions(p)
+			err = c.checkFormRoutes(v, p)
 		}
 		return p, err
 	case <-v.ctx.Done():

@@ -54,3 +54,9 @@ func elementsPage(v *request) (*page, error) {
 		},
 	}, nil
 }
+
+// submitSample handles the form of the elements page.
+func submitSample(v *request) (*page, error) {
+	v.redirectWithNotice(pageURL("elements"), notDone("This form is a sample. Nothing was saved.").notice)
+	return nil, nil //nolint:nilnil // the response has been written
+}

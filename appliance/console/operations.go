@@ -149,7 +149,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 		return nil, err
 	}
 	p := &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: why, ManualURL: a.manualURL()}
-	f := &formSpec{Button: a.button, Danger: a.destructive(), CancelURL: a.backURL(v, target)}
+	f := &formSpec{URL: a.formURL(v, target), Button: a.button, Danger: a.destructive(), CancelURL: a.backURL(v, target)}
 	f.GeneratesKey = slices.Contains([]rbac.Action{rbac.CreateKey, rbac.RotateKey, rbac.RotateMasterKey}, a.permission)
 	if f.Button == "" {
 		f.Button = a.label

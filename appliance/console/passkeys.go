@@ -228,13 +228,43 @@ func passkeyName(v *request, id string) (string, error) {
 
 var passkeyOperations = []*operation{
 	{
-		name: "remove-passkey", permission: rbac.RemovePasskey, label: "Remove", title: "Remove the passkey “{}”", planName: "passkey.remove", targetName: passkeyName, returnURL: accountURL,
-		notice: "The passkey was removed.",
+		name:       "remove-passkey",
+		permission: rbac.RemovePasskey,
+		label:      "Remove",
+		title:      "Remove the passkey “{}”",
+		planName:   "passkey.remove",
+		targetName: passkeyName,
+		returnURL:  accountURL,
 		run: func(v *request, id string, _ formValues) (outcome, error) {
+			name, err := passkeyName(v, id)
+			if err != nil {
+				return outcome{}, err
+			}
+
 			v.console.sessions.Invalidate(v.sessionHash())
-			return outcome{}, v.api.RemovePasskey(v.ctx, id)
+			return done("The passkey “%s” was removed.", name), v.api.RemovePasskey(v.ctx, id)
 		},
 	},
-	userOperation("remove-passkeys", rbac.RemovePasskeys, "user.passkeys-remove", "Remove passkeys", "Remove all passkeys of {}", "cryptoserve user remove-passkeys {}",
-		"The user's passkeys were removed.", func(v *request, id string) error { return v.api.RemovePasskeys(v.ctx, id) }),
+	{
+		name:       "remove-passkeys",
+		permission: rbac.RemovePasskeys,
+		label:      "Remove passkeys",
+		title:      "Remove all passkeys of {}",
+		planName:   "user.passkeys-remove",
+		command:    "cryptoserve user remove-passkeys {}",
+		targetName: userName,
+		returnURL:  userURL,
+		run: func(v *request, id string, _ formValues) (outcome, error) {
+			u, err := v.api.User(v.ctx, id)
+			if err != nil {
+				return outcome{}, err
+			}
+
+			err = v.api.RemovePasskeys(v.ctx, id)
+			if u.Passkeys == 0 {
+				return notDone("%s has no passkeys. Nothing changed.", u.Name), err
+			}
+			return done("Removed %s of %s.", plural(u.Passkeys, "passkey"), u.Name), err
+		},
+	},
 }

@@ -12,6 +12,9 @@ import (
 // maxSearchWords bounds the work of a search, which needs no session. A longer query must match as a phrase.
 const maxSearchWords = 8
 
+// minQuestionWords is the length from which a query without results is repeated with one word less.
+const minQuestionWords = 3
+
 // The ranks of a match, best first.
 const (
 	matchInTitle = iota
@@ -81,11 +84,27 @@ func containsWords(s string, words []string) bool {
 // searchManual returns a link to the best section of each matching page, in the order of their ranks.
 func searchManual(pages [][]indexedSection, wanted string) []cell {
 	phrase := searchableText(wanted)
-	words := strings.Fields(phrase)
+	words := searchWords(phrase)
 	if len(words) > maxSearchWords {
 		words = []string{phrase}
 	}
 
+	results := rankPages(pages, phrase, words)
+	if len(results) > 0 || len(words) < minQuestionWords {
+		return results
+	}
+
+	// A question often has a word that the manual does not use.
+	for i := range words {
+		others := slices.Delete(slices.Clone(words), i, i+1)
+		if found := rankPages(pages, phrase, others); len(found) > len(results) {
+			results = found
+		}
+	}
+	return results
+}
+
+func rankPages(pages [][]indexedSection, phrase string, words []string) []cell {
 	ranked := map[int][]cell{}
 	for _, sections := range pages {
 		best := 0

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,25 @@ func TestManualSearchRanksSections(t *testing.T) {
 
 		if strings.Join(got, " ") != want {
 			t.Errorf("%q finds %q, want %q", query, got, want)
+		}
+	}
+}
+
+func TestManualSearchAnswersQuestions(t *testing.T) {
+	for question, want := range map[string]string{
+		"how do I rotate a key?":                 "operate/key-rotation",
+		"Rotating keys":                          "operate/key-rotation",
+		"how can I rotate my grandmother's keys": "operate/key-rotation",
+		"two-factor":                             "operate/sso",
+		"two factor authentication":              "operate/sso",
+		"Is there 2FA?":                          "operate/sso",
+		"what is a backup?":                      "operate/backups",
+	} {
+		results := searchManual(manualIndex(), question)
+		shown := results[:min(len(results), maxSearchResults)]
+
+		if !slices.ContainsFunc(shown, func(c cell) bool { return strings.HasPrefix(c.URL, manual.Path+want) }) {
+			t.Errorf("%q finds %v, want %s", question, shown, want)
 		}
 	}
 }

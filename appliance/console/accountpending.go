@@ -1,0 +1,89 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+// A password change and the revocation of another session cancel what the user has left pending, because an attacker
+// could have created it. This file reports that before and afterward.
+
+// pendingSince describes the user's pending invitations and tenant requests that were created at or after a time.
+func (v *request) pendingSince(since time.Time) (lines []string, err error) {
+	if v.user.PasskeyNeeded != "" { // the session may list nothing yet
+		return nil, nil
+	}
+
+	affected := func(creator, createdAt string) bool {
+		at, _ := time.Parse(time.RFC3339, createdAt) // formatted by the API
+		return creator == v.user.User.ID && !at.Before(since)
+	}
+
+	if v.can(rbac.ListInvitations) {
+		for i, err := range v.api.AllInvitations(v.ctx, nil) {
+			if err != nil {
+				return nil, err
+			}
+			if affected(i.CreatedBy, i.CreatedAt) {
+				lines = append(lines, fmt.Sprintf("Your invitation for %s (%s) will be canceled.",
+					cmp.Or(i.Email, "a new user"), strings.Join(i.Roles, ", ")))
+			}
+		}
+	}
+
+	if v.can(rbac.ListApprovals) {
+		for a, err := range v.api.AllApprovals(v.ctx, nil) {
+			if err != nil {
+				return nil, err
+			}
+			if a.State == "pending" && affected(a.Requester, a.CreatedAt) {
+				lines = append(lines, fmt.Sprintf("Your request %s %s will be canceled.", a.Act, a.Resource))
+			}
+		}
+	}
+	return lines, nil
+}
+
+// pendingOfSession describes what the revocation of one of the user's sessions cancels.
+func (v *request) pendingOfSession(id string) ([]string, error) {
+	for s, err := range v.api.AllSessions(v.ctx, nil) {
+		if err != nil {
+			return nil, err
+		}
+		if s.ID == id && !s.Current {
+			began, _ := time.Parse(time.RFC3339, s.CreatedAt) // formatted by the API
+			return v.pendingSince(began)
+		}
+	}
+	return nil, nil
+}
+
+// canceledSummary continues a notice with the number of items that pendingSince had listed.
+func canceledSummary(pending []string) string {
+	if len(pending) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" Pending invitations and requests canceled: %d.", len(pending))
+}
+
+// cancellationAlert says why a request was canceled. It returns nil for a request in another state.
+func cancellationAlert(a *wire.Approval) *alert {
+	switch {
+	case a.State != "cancelled":
+		return nil
+	case a.DecidedAt != "": // only a withdrawal records its time
+		return &alert{Level: "notice", Lines: []string{"The requester withdrew this request."}}
+	default:
+		return &alert{
+			Level: "notice",
+			Lines: []string{"This request was canceled automatically, because the requester's password was changed, " +
+				"one of their sessions or credentials was revoked, or their roles or status changed."},
+			Next: "If the operation is still needed, request it again.",
+		}
+	}
+}
