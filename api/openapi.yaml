@@ -11896,6 +11896,23 @@ components:
           type: string
           format: date-time
           description: When the tenant and all of its keys will be deleted. Absent unless deletion is scheduled.
+        has_owner: { type: boolean, description: Whether the tenant has an owner. Present only in lists. }
+        deletion_request: { $ref: "#/components/schemas/TenantDeletionRequest" }
+    TenantDeletionRequest:
+      type: object
+      description: >-
+        A request to delete the tenant that awaits approval. If there are several, the caller's own is preferred. Present
+        only in lists.
+      additionalProperties: false
+      required: [id, required, approvals, created_at, expires_at]
+      properties:
+        id: { type: string, description: The ID of the approval request. }
+        required: { type: integer, description: The number of approvals that the request needs. }
+        approvals: { type: integer, description: The number of approvals so far. }
+        created_at: { type: string, format: date-time }
+        expires_at: { type: string, format: date-time }
+        own: { type: boolean, description: "Whether the caller is the requester, who alone can withdraw it." }
+        reason: { type: string, description: Present only for the requester. }
     TenantsResponse:
       type: object
       additionalProperties: false

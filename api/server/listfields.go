@@ -12,6 +12,7 @@ import (
 	"cryptoserve/engine/service/kmipobjects"
 	"cryptoserve/engine/service/namedkeys"
 	"cryptoserve/engine/service/secrets"
+	"cryptoserve/engine/service/tenants"
 )
 
 // listFields declares how the lists of one item type are searched, sorted and filtered. The functions run for every
@@ -58,8 +59,8 @@ var listDeclarations = []any{
 		withTime("created_at", func(u *entity.User) int64 { return u.CreatedAt }),
 	namedList(func(p *entity.Policy) string { return p.Name }).
 		withTime("created_at", func(p *entity.Policy) int64 { return p.CreatedAt }),
-	namedList(func(t *entity.Tenant) string { return t.Name }).
-		withTime("created_at", func(t *entity.Tenant) int64 { return t.CreatedAt }),
+	namedList(func(t tenants.ListedTenant) string { return t.Record.Name }).
+		withTime("created_at", func(t tenants.ListedTenant) int64 { return t.Record.CreatedAt }),
 	namedList(func(i *entity.WorkloadIssuer) string { return i.Name }).
 		withTime("updated_at", func(i *entity.WorkloadIssuer) int64 { return i.UpdatedAt }),
 	namedList(func(h *entity.AuditHold) string { return h.Name }),

@@ -28,7 +28,26 @@ func tenantRoutes(l Limits) []route {
 }
 
 func (s *Server) listTenants(x *exchange) error {
-	return respondList(x, "tenants", s.config.Engine.Tenants.Tenants, wireTenant, "prefix")
+	return respondList(x, "tenants", s.config.Engine.Tenants.Tenants, wireListedTenant, "prefix")
+}
+
+// wireListedTenant omits who requested and who approved a deletion, because the caller may belong to another tenant.
+func wireListedTenant(t tenants.ListedTenant) wire.Tenant {
+	out := wireTenant(t.Record)
+	out.HasOwner = t.HasOwner
+	a := t.Deletion
+	if a == nil {
+		return out
+	}
+
+	out.DeletionRequest = &wire.TenantDeletionRequest{
+		ID: a.ID, Required: int(a.Required), Approvals: len(a.Decisions), Own: t.OwnDeletion,
+		CreatedAt: formatUnixMilli(a.CreatedAt), ExpiresAt: formatUnixMilli(a.ExpiresAt),
+	}
+	if t.OwnDeletion {
+		out.DeletionRequest.Reason = a.Reason
+	}
+	return out
 }
 
 func wireTenant(t *entity.Tenant) wire.Tenant {

@@ -1923,6 +1923,30 @@ type Tenant struct {
 	CreatedAt string `json:"created_at"`
 	// When the tenant and all of its keys will be deleted. Absent unless deletion is scheduled. An RFC 3339 time.
 	DeleteAt string `json:"delete_at,omitempty"`
+	// Whether the tenant has an owner. Present only in lists.
+	HasOwner        bool                   `json:"has_owner,omitempty"`
+	DeletionRequest *TenantDeletionRequest `json:"deletion_request,omitempty"`
+}
+
+// TenantDeletionRequest is used in Tenant.DeletionRequest.
+//
+// A request to delete the tenant that awaits approval. If there are several, the caller's own is preferred. Present
+// only in lists.
+type TenantDeletionRequest struct {
+	// The ID of the approval request.
+	ID string `json:"id"`
+	// The number of approvals that the request needs.
+	Required int `json:"required"`
+	// The number of approvals so far.
+	Approvals int `json:"approvals"`
+	// An RFC 3339 time.
+	CreatedAt string `json:"created_at"`
+	// An RFC 3339 time.
+	ExpiresAt string `json:"expires_at"`
+	// Whether the caller is the requester, who alone can withdraw it.
+	Own bool `json:"own,omitempty"`
+	// Present only for the requester.
+	Reason string `json:"reason,omitempty"`
 }
 
 // TenantsResponse is the response of GET /api/v1/tenants.

@@ -103,7 +103,7 @@ var applicationOperations = []*operation{
 			return outcome{sections: issuedTokenSections(&made), returnURL: applicationURL(made.Application.ID)}, nil
 		},
 	},
-	grantOperation, signingGrantOperation, revokeGrantOperation,
+	editApplicationOperation, grantOperation, grantBudgetOperation, signingGrantOperation, revokeGrantOperation,
 	{
 		name: "rotate-tokens", permission: rbac.RotateTokens, label: "Rotate tokens", title: "Rotate the signing key and tokens of {}", planName: "token.rotate", targetName: applicationName,
 		command: "cryptoserve app rotate {}", returnURL: applicationURL, notice: "Previous tokens and client keys were revoked",

@@ -28,7 +28,7 @@ func applicationPage(v *request) (*page, error) {
 	}
 	mine := !rbac.OnlyOwnApplications(v.roles(), rbac.ChangeApplication) || a.CreatedBy == v.user.User.ID
 	if mine {
-		p.Buttons = v.buttons(a.ID, "grant", "rotate-tokens", change, "contain-application", "delete-application")
+		p.Buttons = v.buttons(a.ID, "grant", "edit-application", "rotate-tokens", change, "contain-application", "delete-application")
 	}
 	p.Sections = []section{
 		{Facts: []fact{
@@ -73,6 +73,18 @@ func applicationURL(id string) string { return pageURL("applications", id) }
 func applicationName(v *request, id string) (string, error) {
 	a, err := v.api.Application(v.ctx, id)
 	return a.Name, err
+}
+
+// parentApplicationURL is applicationURL for a target of the form APPLICATION/PART.
+func parentApplicationURL(target string) string {
+	id, _, _ := strings.Cut(target, "/")
+	return applicationURL(id)
+}
+
+// parentApplicationName is applicationName for a target of the form APPLICATION/PART.
+func parentApplicationName(v *request, target string) (string, error) {
+	id, _, _ := strings.Cut(target, "/")
+	return applicationName(v, id)
 }
 
 func applicationProfile(v *request, a *wire.Application, mine bool) *profile {

@@ -2,6 +2,7 @@ package console
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,25 +24,25 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 	signing := &table{Columns: []string{"Context", "May create", ""}}
 	secretURLs := secretGrantURLs(v, a)
 	for _, g := range grantspec.Of(a) {
-		kind, revoke := grantspec.KindOf(g.Name), cell{}
-		if mine && (kind == grantspec.Context || rbac.MayExempt(v.roles())) {
-			revoke.Buttons = v.buttons(a.ID+"/"+g.Name, "revoke-grant")
+		var actions cell
+		if mine {
+			actions.Buttons = grantButtons(v, a.ID, g)
 		}
 		name, manage := mono(g.Name), boolCell(false)
 		if g.Manage {
 			manage = text("yes; may create " + plural(int(g.MaxKeys), "key"))
 		}
-		switch kind {
+		switch grantspec.KindOf(g.Name) {
 		case grantspec.Secret:
 			name.URL = secretURLs[g.Name]
-			secrets.Rows = append(secrets.Rows, []cell{name, boolCell(g.Read), boolCell(g.Write), revoke})
+			secrets.Rows = append(secrets.Rows, []cell{name, boolCell(g.Read), boolCell(g.Write), actions})
 			continue
 		case grantspec.Signing:
 			contextName, may := strings.TrimPrefix(g.Name, grantspec.SigningPrefix), "certificates only"
 			if g.MaxKeys > 0 {
 				may = "certificates and " + plural(int(g.MaxKeys), "key")
 			}
-			signing.Rows = append(signing.Rows, []cell{linkCell(contextName, "contexts", contextName), text(may), revoke})
+			signing.Rows = append(signing.Rows, []cell{linkCell(contextName, "contexts", contextName), text(may), actions})
 			continue
 		case grantspec.Context:
 			name = linkCell(g.Name, "contexts", g.Name)
@@ -49,7 +50,7 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 		case grantspec.Prefix:
 		}
 		grants.Rows = append(grants.Rows, []cell{
-			name, boolCell(g.Encrypt), boolCell(g.Decrypt), boolCell(g.Compromised), text(formatBudget(g.Budget)), manage, revoke,
+			name, boolCell(g.Encrypt), boolCell(g.Decrypt), boolCell(g.Compromised), text(formatBudget(g.Budget)), manage, actions,
 		})
 	}
 	sections := []section{{Title: "Grants", Table: grants}}
@@ -63,6 +64,22 @@ func grantSections(v *request, a *wire.Application, mine bool) []section {
 		sections = append(sections, section{Title: "Secret grants", Table: secrets})
 	}
 	return sections
+}
+
+// grantButtons returns the operations on a grant that the user's roles allow.
+func grantButtons(v *request, application string, g grantspec.Spec) []link {
+	target := application + "/" + g.Name
+	administers := rbac.MayExempt(v.roles())
+	selfService := grantspec.KindOf(g.Name) == grantspec.Context && g.Budget == nil
+
+	switch {
+	case administers && takesBudget(g.Name):
+		return v.buttons(target, "grant-budget", "revoke-grant")
+	case administers || selfService:
+		return v.buttons(target, "revoke-grant")
+	default:
+		return nil
+	}
 }
 
 func formatBudget(b *wire.GrantBudget) string {
@@ -86,9 +103,11 @@ func formatBudget(b *wire.GrantBudget) string {
 }
 
 var grantOperation = &operation{
-	name: "grant", permission: rbac.ChangeApplication, label: "Add grant", title: "Grant {} access to a context", button: "Add grant", targetName: applicationName,
-	command: "cryptoserve app grant {} CONTEXT", returnURL: applicationURL,
-	notice: "The grant was added. A client that is still denied needs a new access token.",
+	name: "grant", permission: rbac.ChangeApplication,
+	label: "Add grant", title: "Grant {} access to a context",
+	command:    "cryptoserve app grant {} CONTEXT",
+	targetName: applicationName, returnURL: applicationURL,
+	plan: explanation("If the application already has a grant with this name, it keeps only the permissions that you select."),
 	fields: func(v *request, _ string) ([]field, error) {
 		name := v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext)
 		may := field{Name: "may", Label: "Permissions", Kind: multiSelectField, Choices: []choice{
@@ -101,7 +120,8 @@ var grantOperation = &operation{
 		name.Help = "A context, PREFIX* for all contexts whose names start with PREFIX, or STORE/PATH for secrets. " +
 			"A path can also end in *."
 		may.Choices = append(may.Choices, choice{Value: "manage", Label: "manage transit keys (prefixes only)"},
-			choice{Value: "read", Label: "read secrets"}, choice{Value: "write", Label: "write secrets"})
+			choice{Value: "read", Label: "read secrets"}, choice{Value: "write", Label: "write secrets"},
+			choice{Value: "compromised", Label: "use compromised key versions"})
 		return []field{name, may, {
 			Name: "max_keys", Label: "Key quota", Kind: numberField, Advanced: true,
 			Help: "The number of keys that the manage permission lets the application create. " + keptQuotaHelp,
@@ -119,7 +139,7 @@ var grantOperation = &operation{
 		may := func(permission string) bool { return slices.Contains(f.Values["may"], permission) }
 		g := grantspec.Spec{
 			Name: name, Encrypt: may("encrypt"), Decrypt: may("decrypt"), Manage: may("manage"),
-			Read: may("read"), Write: may("write"),
+			Read: may("read"), Write: may("write"), Compromised: may("compromised"),
 		}
 		quota, err := f.number("max_keys")
 		if err != nil {
@@ -144,9 +164,9 @@ func regrant(v *request, id string, g grantspec.Spec, f formValues) (outcome, er
 	edit := func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Regrant(list, g, named) }
 
 	if named.Any() {
-		return changeGrants(v, id, edit)
+		return changeGrant(v, id, g.Name, edit)
 	}
-	return changeGrants(v, id, edit, g)
+	return changeGrant(v, id, g.Name, edit, g)
 }
 
 // grantName removes the spaces around a typed name, unless they end the path of an existing secret.
@@ -165,9 +185,10 @@ func grantName(v *request, typed string) (string, error) {
 }
 
 var signingGrantOperation = &operation{
-	name: "grant-signing", permission: rbac.ChangeApplication, label: "Add signing grant", targetName: applicationName,
-	title: "Let {} manage signing keys", command: "cryptoserve app grant {} --manage-signing CONTEXT",
-	returnURL: applicationURL, notice: grantOperation.notice,
+	name: "grant-signing", permission: rbac.ChangeApplication,
+	label: "Add signing grant", title: "Let {} manage signing keys",
+	command:    "cryptoserve app grant {} --manage-signing CONTEXT",
+	targetName: applicationName, returnURL: applicationURL,
 	plan: explanation("The application can create signing keys and store certificates in the context, and label and " +
 		"delete those. To sign, it also needs a grant with the encrypt permission."),
 	fields: func(v *request, _ string) ([]field, error) {
@@ -192,25 +213,30 @@ var signingGrantOperation = &operation{
 	},
 }
 
+// The target of revokeGrantOperation has the form APPLICATION/GRANT.
 var revokeGrantOperation = &operation{
-	name: "revoke-grant", permission: rbac.ChangeApplication, label: "Revoke", title: "Revoke the grant of {}", planName: "application.revoke-grant",
-	command: "cryptoserve app revoke-grant APPLICATION CONTEXT", notice: "The grant was revoked on all nodes.",
-	targetName: func(v *request, target string) (string, error) {
-		id, grant, _ := strings.Cut(target, "/")
-		name, err := applicationName(v, id)
-		return name + " on " + grant, err
-	},
-	returnURL: func(target string) string { id, _, _ := strings.Cut(target, "/"); return applicationURL(id) },
+	name: "revoke-grant", permission: rbac.ChangeApplication, planName: "application.revoke-grant",
+	label: "Revoke", title: "Revoke the grant of {}",
+	command:    "cryptoserve app revoke-grant APPLICATION CONTEXT",
+	targetName: grantTargetName, returnURL: parentApplicationURL,
 	run: func(v *request, target string, _ formValues) (outcome, error) {
 		id, name, _ := strings.Cut(target, "/")
-		return changeGrants(v, id, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Remove(list, name) })
+		return changeGrant(v, id, name, func(list []grantspec.Spec) []grantspec.Spec { return grantspec.Remove(list, name) })
 	},
 }
 
-// changeGrants applies edit to an application's grants. The API rejects the update if the application was modified
-// concurrently. granted lists those that the user has named without a limit.
-func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec.Spec, granted ...grantspec.Spec) (outcome, error) {
-	a, err := v.api.Application(v.ctx, id)
+func grantTargetName(v *request, target string) (string, error) {
+	id, grant, _ := strings.Cut(target, "/")
+	name, err := applicationName(v, id)
+	return name + " on " + grant, err
+}
+
+// changeGrant applies edit to an application's grants, and reports what became of the named one. The API rejects the
+// update if the application was modified concurrently. granted lists those that the user has named without a limit.
+func changeGrant(
+	v *request, id, name string, edit func([]grantspec.Spec) []grantspec.Spec, granted ...grantspec.Spec,
+) (outcome, error) {
+	a, err := editedApplication(v, id)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -226,12 +252,35 @@ func changeGrants(v *request, id string, edit func([]grantspec.Spec) []grantspec
 		}
 		grantspec.Confirm(grants, &a, granted, &me.User)
 	}
-
-	req := grantspec.Change(a.Team, a.Description, grantspec.Of(&a), grants)
-	req.Revision = a.Revision
-	changed, err := v.api.ChangeApplication(client.WithBase(v.ctx, a), id, req)
-	if extended := grantspec.Extensions(&a, &changed); len(extended) > 0 {
-		return outcome{sections: []section{{Text: extended}}}, nil
+	if reflect.DeepEqual(grants, grantspec.Of(&a)) {
+		return notDone("Nothing changed: the grants of %s are already as requested.", a.Name), nil
 	}
-	return outcome{}, err
+
+	changed, err := saveApplication(v, &a, grantspec.Change(a.Team, a.Description, grantspec.Of(&a), grants))
+	if err != nil {
+		return outcome{}, err
+	}
+
+	result := grantOutcome(name, grantspec.Of(&a), grantspec.Of(&changed))
+	if extended := grantspec.Extensions(&a, &changed); len(extended) > 0 {
+		result = result.showing(section{Text: extended})
+	}
+	return result, nil
+}
+
+// grantOutcome describes how the named grant differs after an update.
+func grantOutcome(name string, before, after []grantspec.Spec) outcome {
+	const renew = "A client that is still denied needs a new access token."
+	was, is := grantspec.Index(before, name), grantspec.Index(after, name)
+
+	switch {
+	case is < 0:
+		return done("The grant for %s was revoked on all nodes.", name)
+	case was < 0:
+		return done("The grant for %s was added. %s", name, renew)
+	case !reflect.DeepEqual(before[was].Budget, after[is].Budget):
+		return done("The decryption budget for %s is now: %s.", name, formatBudget(after[is].Budget))
+	default:
+		return done("The grant for %s now allows: %s. %s", name, strings.Join(after[is].Permissions(), ", "), renew)
+	}
 }

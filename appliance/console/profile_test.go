@@ -22,7 +22,7 @@ import (
 func TestEveryObjectPageHasAProfile(t *testing.T) {
 	testenv.Convention(t)
 	exempt := []string{
-		"approvals/{id}", "nodes/{id}", "policies/{name}", "usage/{month}", // no grant applies to them
+		"approvals/{id}", "nodes/{id}", "policies/{name}", "usage/{month}", "tenant-deletions/{id}", // no grant applies to them
 		"key-stores/{name}", "secret-stores/{name}", "contexts/{name}/certificates", // lists
 		"versions/{id}",            // part of a context or key
 		"cluster-settings/{group}", // a form

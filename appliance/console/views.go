@@ -64,6 +64,7 @@ func views() []view {
 		{path: "account", permission: rbac.WhoAmI, show: accountPage},
 		{path: "cluster-settings/{group}", permission: rbac.ReadClusterSettings, show: settingsGroupPage},
 		{path: "approvals/{id}", permission: rbac.ReadApproval, show: approvalPage},
+		{path: "tenant-deletions/{id}", permission: rbac.ListTenants, show: tenantDeletionPage},
 		{path: "nodes/{id}", permission: rbac.ReadCluster, show: nodePage},
 		{path: "procedures/restart", permission: rbac.ReadCluster, show: restartPage},
 		{path: "procedures/upgrade", permission: rbac.ReadCluster, show: upgradePage},

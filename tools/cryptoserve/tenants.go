@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
@@ -12,7 +14,7 @@ func (a *app) tenantCommand() *cobra.Command {
 		configureList(a, &cobra.Command{
 			Use: "list", Short: "List all tenants", Long: `List all tenants, sorted by ID.`, Example: "  cryptoserve tenant list --output json",
 		}, true, (*client.Client).AllTenants, []any{"NAME", "ID", "STATUS", "CREATED", "DELETE AT"}, func(t wire.Tenant) []any {
-			return []any{t.Name, t.ID, t.Status, t.CreatedAt, t.DeleteAt}
+			return []any{t.Name, t.ID, t.Status, t.CreatedAt, cmp.Or(t.DeleteAt, requestedDeletion(t))}
 		}),
 		a.tenantCreateCommand(),
 		a.tenantInviteCommand(),
@@ -39,7 +41,16 @@ until you run 'cryptoserve tenant enable TENANT'.`,
 }
 
 func tenantView(t wire.Tenant) table {
-	return table{{"name", t.Name}, {"id", t.ID}, {"status", t.Status}, {"created", t.CreatedAt}}.addIfSet("delete at", t.DeleteAt)
+	return table{{"name", t.Name}, {"id", t.ID}, {"status", t.Status}, {"created", t.CreatedAt}}.
+		addIfSet("delete at", cmp.Or(t.DeleteAt, requestedDeletion(t)))
+}
+
+// requestedDeletion describes the pending request to delete a tenant, or returns "".
+func requestedDeletion(t wire.Tenant) string {
+	if t.DeletionRequest == nil {
+		return ""
+	}
+	return "awaits approval (" + t.DeletionRequest.ID + ")"
 }
 
 func invitationView(t wire.InvitedTenant) table {

@@ -40,15 +40,6 @@ var (
 		"letters, digits and hyphens")
 )
 
-// Tenants lists all tenants, sorted by ID. The returned records do not include any tenant's users, keys or other
-// contents.
-func (s *Service) Tenants(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[*entity.Tenant], error) {
-	return usecase.ListRecords(s.base, c, rbac.ListTenants, func(view usecase.View, _ usecase.TenantView) usecase.List[*entity.Tenant] {
-		return usecase.ListOf(view.TenantsIn(usecase.Range{After: part.After}),
-			func(t *entity.Tenant) string { return usecase.IDCursor(t.ID, t.Name, part.Prefix) })
-	})
-}
-
 // OwnerInvitation describes the invitation for a tenant's first owner. Hash is the SHA-256 hash of the invitation code;
 // only the caller knows the code itself.
 type OwnerInvitation struct {

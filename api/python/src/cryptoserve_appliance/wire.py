@@ -1134,6 +1134,18 @@ class Tenant(TypedDict):
     status: str
     created_at: str
     delete_at: NotRequired[str]
+    has_owner: NotRequired[bool]
+    deletion_request: NotRequired[TenantDeletionRequest]
+
+
+class TenantDeletionRequest(TypedDict):
+    id: str
+    required: int
+    approvals: int
+    created_at: str
+    expires_at: str
+    own: NotRequired[bool]
+    reason: NotRequired[str]
 
 
 class TenantsResponse(TypedDict):
