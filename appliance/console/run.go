@@ -116,7 +116,7 @@ func pendingApprovalPage(a *wire.Approval) *page {
 		Title: "Approval required",
 		Alert: requested(a).alert(),
 		Sections: []section{{
-			Buttons: []link{{Text: "View request", URL: pageURL("approvals", a.ID), Primary: true}},
+			Buttons: []link{{Text: "View request", URL: requesterURL(a), Primary: true}},
 		}},
 	}
 }

@@ -49,7 +49,7 @@ func tenantButtons(v *request, t *wire.Tenant) []link {
 
 func tenantsURL(string) string { return pageURL("tenants") }
 
-var ownerEmailField = field{Name: "email", Label: "Email address of the first owner", Kind: "email"}
+var ownerEmailField = field{Name: "email", Label: "Email address of the first owner", Kind: "email", Aliases: []string{"owner_email"}}
 
 var tenantOperations = []*operation{
 	{
