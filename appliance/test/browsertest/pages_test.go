@@ -104,6 +104,22 @@ func TestPages(t *testing.T) {
 		t.Errorf("only %d kinds of pages were found", len(seen))
 	}
 	t.Logf("%d kinds of pages", len(seen))
+
+	checkLongNames(s, b)
+}
+
+// checkLongNames checks that long names push no column of a list out of view.
+func checkLongNames(s *site, b *browser) {
+	b.t.Helper()
+	name := strings.Repeat("w", 60)
+	s.runCLI(s.owner(), "", "app", "create", name, "--team", name, "--environment", name[:30], "--output", "json")
+
+	b.open("/console/applications")
+	b.requireText(name)
+	b.saveScreenshot("applications-long-names.png")
+	if scrolls := b.each(".scroll", "e.scrollWidth > e.clientWidth"); !slices.Equal(scrolls, []string{"false"}) {
+		b.t.Errorf("the list of applications scrolls sideways: %q", scrolls)
+	}
 }
 
 // checkNavigation checks that the sidebar is visible without scrolling, and that the menu opens on a phone.
