@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
-	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
@@ -89,23 +88,6 @@ func contextAlert(c *wire.ContextDetail) *alert {
 		return &alert{Level: "warn", Lines: c.Warnings}
 	default:
 		return nil
-	}
-}
-
-// contextExample shows how to encrypt in a context, with commands that the user's roles allow.
-func contextExample(v *request, c *wire.Context) section {
-	name, app := interview.ShellQuote(c.Name), interview.ShellQuote("try-"+c.Name)
-	text := "Log in with the CLI, then register a test application and encrypt with its credential file."
-	register := "cryptoserve app register " + app + " --context " + name + " --out-dir " + app + "\n"
-	file := app + "/app_*.json"
-	if !rbac.MayGrant(v.roles(), &entity.Context{SelfService: c.SelfService}) {
-		text = "Ask an administrator to run 'cryptoserve app grant APPLICATION " + name + " --add', and replace FILE with " +
-			"that application's credential file."
-		register, file = "", "FILE"
-	}
-	return section{
-		Title: "Example", Text: []string{"Only applications can encrypt. " + text},
-		Code: &code{Label: "CLI", Text: register + fmt.Sprintf("echo hello | cryptoserve encrypt --context %s --token-file %s", name, file)},
 	}
 }
 

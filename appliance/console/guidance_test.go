@@ -13,11 +13,11 @@ import (
 )
 
 func TestCurlExampleNeedsAGrantThatItsTokenCovers(t *testing.T) {
-	for want, grants := range map[bool][]wire.Grant{false: nil, true: {{Context: "cards", Encrypt: true}}} {
+	for want, grants := range map[bool][]wire.Grant{false: nil, true: {{Context: "cards", Encrypt: true, Decrypt: true}}} {
 		issued := &wire.IssuedApplication{}
 		issued.AccessToken, issued.Application.Grants = "token", grants
 		sections := exampleSections(issued, &credentials.App{})
-		if got := slices.ContainsFunc(sections, func(s section) bool { return s.Title == "Encrypt with curl" }); got != want {
+		if got := slices.ContainsFunc(sections, func(s section) bool { return s.Title == "Encrypt and decrypt with curl" }); got != want {
 			t.Errorf("grants %v: curl example shown = %t, want %t", grants, got, want)
 		}
 	}

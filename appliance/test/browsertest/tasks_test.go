@@ -124,13 +124,25 @@ func (w *workday) newApplication(name string, granted bool) (path string) {
 	return path
 }
 
+// runExample runs an example, which must print a ciphertext and then its plaintext. It returns the first.
+func (w *workday) runExample(script string) string {
+	w.t.Helper()
+	out := w.shell(script)
+
+	encrypted, decrypted := strings.CutSuffix(out, "\nhello")
+	if !decrypted {
+		w.t.Fatalf("%s does not print the decrypted text: %s", script, out)
+	}
+	return encrypted
+}
+
 // createApplication runs the examples as they are shown.
 func (w *workday) createApplication() {
 	b := w.olga
 	w.till = w.newApplication("till", true)
 	b.saveScreenshot("task-application.png")
 	var response struct{ Ciphertext string }
-	w.must(json.Unmarshal([]byte(w.shell(b.codeBlock("Shell"))), &response))
+	w.must(json.Unmarshal([]byte(w.runExample(b.codeBlock("Shell"))), &response))
 	w.ciphertext = response.Ciphertext
 
 	// The SDKs must not depend on the tokens, which expire.
@@ -141,8 +153,8 @@ func (w *workday) createApplication() {
 	for _, name := range []string{"example.py", "main.go"} {
 		w.save(name, []byte(b.codeBlock(name)))
 	}
-	w.requireDecrypts(w.till, w.shell(`PYTHONPATH="$CHECKOUT/api/python/src" /usr/bin/python3 -B example.py`))
-	w.requireDecrypts(w.till, w.shell(`go build -C "$CHECKOUT" -trimpath -o "$PWD/example" "$PWD/main.go"; ./example`))
+	w.requireDecrypts(w.till, w.runExample(`PYTHONPATH="$CHECKOUT/api/python/src" /usr/bin/python3 -B example.py`))
+	w.requireDecrypts(w.till, w.runExample(`go build -C "$CHECKOUT" -trimpath -o "$PWD/example" "$PWD/main.go"; ./example`))
 }
 
 func (w *workday) applyRecommendation() {

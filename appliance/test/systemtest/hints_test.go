@@ -148,7 +148,9 @@ func (h hintReader) consolePages(developer, owner *browser) {
 	file := html.UnescapeString(downloadLinks.FindStringSubmatch(created)[1])
 	h.run("echo " + file + " | base64 -d > till.json\necho hello | cryptoserve encrypt --context general --token-file till.json")
 	h.run(example(page(developer, "applications/"+id)) + "\necho hello | cryptoserve encrypt --context general")
-	h.run(example(page(developer, "contexts/general")))
+	if out := h.run(example(page(developer, "contexts/general"))); !strings.HasSuffix(out, "hello\n") {
+		h.t.Errorf("the example of a context does not decrypt: %s", out)
+	}
 	h.runAsOwner(example(page(owner, "contexts/user-pii")))
 
 	restricted := page(developer, "contexts/user-pii")
