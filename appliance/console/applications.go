@@ -41,7 +41,7 @@ func applicationPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p.Sections = append(append(p.Sections, answers...), clientKeysSection(v, &a, mine))
-	bindings, err := bindingsSection(v, a.ID, mine)
+	bindings, err := bindingsSection(v, &a, mine)
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +66,12 @@ func applicationPage(v *request) (*page, error) {
 		p.Sections = append(p.Sections, open)
 	}
 	return p, nil
+}
+
+// certificateOnly reports whether an application may not get a client key or a workload binding, which would bypass its
+// client certificate.
+func certificateOnly(a *wire.Application) bool {
+	return a.CertificateKey != "" && len(a.PublicKey) == 0
 }
 
 func applicationURL(id string) string { return pageURL("applications", id) }

@@ -29,7 +29,10 @@ func clientKeysSection(v *request, a *wire.Application, mayChange bool) section 
 		t.Rows = append(t.Rows, row)
 	}
 	s := section{Title: "Client keys", Table: t}
-	if mayChange {
+	switch {
+	case certificateOnly(a):
+		s.Text = []string{"This application authenticates only with its client certificate."}
+	case mayChange:
 		advice := credentialFileSection(a.ID)
 		s.Text, s.Code, s.Buttons = advice.Text, advice.Code, v.buttons(a.ID, "create-credential-file", "add-client-key")
 	}
@@ -41,7 +44,7 @@ var clientKeyNameField = field{Name: "name", Label: "Name", Kind: textField, Hel
 var addClientKeyOperation = &operation{
 	name: "add-client-key", permission: rbac.AddClientKey, label: "Add client key", title: "Add a client key to {}",
 	button: "Add client key", command: "cryptoserve app client-key add {} --public-key FILE",
-	notice: "The client key was added.", targetName: applicationName, returnURL: applicationURL,
+	targetName: applicationName, returnURL: applicationURL,
 	fields: func(*request, string) ([]field, error) {
 		return []field{
 			{Name: "public_key", Label: "Public key", Kind: textareaField, Required: true, Help: "An Ed25519 " +
@@ -56,10 +59,10 @@ var addClientKeyOperation = &operation{
 			return outcome{}, &fieldError{"public_key", "must not contain a private key" + hint}
 		}
 
-		_, err := v.api.AddClientKey(v.ctx, id, wire.AddClientKeyRequest{
+		added, err := v.api.AddClientKey(v.ctx, id, wire.AddClientKeyRequest{
 			ClientKey: wire.NewClientKey{PublicKey: strings.TrimSpace(f.text("public_key")), Name: f.text("name")},
 		})
-		return outcome{}, err
+		return done("The client key was added as %s.", added.ClientKeyID), err
 	},
 }
 
@@ -67,14 +70,9 @@ var addClientKeyOperation = &operation{
 var removeClientKeyOperation = &operation{
 	name: "remove-client-key", permission: rbac.RemoveClientKey, label: "Remove", title: "Remove a client key of {}",
 	planName: "client-key.remove", command: "cryptoserve app client-key remove APPLICATION KEY-ID",
-	notice: "The client key was revoked on all nodes.",
-	targetName: func(v *request, target string) (string, error) {
-		id, _, _ := strings.Cut(target, "/")
-		return applicationName(v, id)
-	},
-	returnURL: func(target string) string { id, _, _ := strings.Cut(target, "/"); return applicationURL(id) },
+	targetName: parentApplicationName, returnURL: parentApplicationURL,
 	run: func(v *request, target string, _ formValues) (outcome, error) {
 		id, key, _ := strings.Cut(target, "/")
-		return outcome{}, v.api.RemoveClientKey(v.ctx, id, key)
+		return done("The client key %s was revoked on all nodes.", key), v.api.RemoveClientKey(v.ctx, id, key)
 	},
 }

@@ -1,8 +1,10 @@
 package console
 
 import (
+	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"cryptoserve/api/client"
@@ -10,34 +12,64 @@ import (
 	"cryptoserve/engine/access/rbac"
 )
 
+// incidentCall sends an incident response with the options of a form. If plan is empty, it only previews the effects.
+type incidentCall func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error)
+
+// preview returns the plan for the submitted options, which are empty before the form is submitted. A request reads it
+// once, so the plan that it carries out is the one that it compared with the form.
+func (call incidentCall) preview(v *request, id string) (wire.IncidentPlan, error) {
+	return readEdited(v, func(context.Context) (wire.IncidentPlan, error) { return call(v, id, "", formValues{v.r.PostForm}) })
+}
+
 // incidentOperation returns an operation that responds to a security incident. The API computes a plan, which is the
-// list of effects that the user must confirm. The API rejects the operation if the plan has changed by the time the
-// form is submitted.
+// list of effects that the user must confirm. If the chosen options have other effects than those shown, the form
+// returns with the new plan.
 func incidentOperation(name string, needs rbac.Action, label, title, command string, about func(*request, string) (string, error),
-	back func(string) string, fields []field, call func(v *request, id, plan string, f formValues) (wire.IncidentPlan, error),
+	back func(string) string, fields []field, call incidentCall,
 ) *operation {
-	// The plan depends on the submitted form values, which are empty on the first GET.
-	answers := func(v *request) formValues { return formValues{v.r.PostForm} }
 	return &operation{
-		name: name, permission: needs, label: label, title: title, command: command, targetName: about, returnURL: back, planName: string(needs),
-		button: "Revoke access", notice: "Incident response report",
+		name: name, permission: needs, planName: string(needs),
+		label: label, title: title, button: "Revoke access",
+		command:    command,
+		targetName: about, returnURL: back,
+		fields: func(*request, string) ([]field, error) { return fields, nil },
 		plan: func(v *request, id string) ([]string, error) {
-			plan, err := call(v, id, "", answers(v))
-			if apiErr, ok := errors.AsType[*client.Error](err); ok && apiErr.Status == http.StatusConflict {
-				return []string{sentence(apiErr.Detail)}, nil // the user may resolve the conflict with other form values
+			plan, err := call.preview(v, id)
+			if rejectsOptions(err) {
+				return v.formAlert(err, fields...).Lines, nil
 			}
 			return planLines(&plan), err
 		},
-		fields: func(*request, string) ([]field, error) { return fields, nil },
+		replanned: func(v *request, id string) *alert {
+			if _, err := call.preview(v, id); err != nil {
+				return v.formAlert(err, fields...)
+			}
+			return optionsPreviewAlert
+		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			plan, err := call(v, id, "", f)
+			plan, err := call.preview(v, id)
 			if err != nil {
 				return outcome{}, err
 			}
-			done, err := call(v, id, plan.Plan, f)
-			return outcome{sections: []section{{Text: planLines(&done)}}}, err
+			v.edited = nil // if the API rejects the plan, the form shows the current one
+
+			report, err := call(v, id, plan.Plan, f)
+			return done("Incident response report for %s", report.Name).showing(section{Text: planLines(&report)}), err
 		},
 	}
+}
+
+var optionsPreviewAlert = &alert{
+	Level: "notice", Lines: []string{"Preview: these are the effects of the options that you chose. No changes have been made yet."},
+	Next: "Review them, and submit the form again to proceed.",
+}
+
+// rejectsOptions reports whether the user may resolve an error with other form values.
+func rejectsOptions(err error) bool {
+	if apiErr, ok := errors.AsType[*client.Error](err); ok {
+		return apiErr.Status == http.StatusConflict || len(apiErr.Fields) > 0
+	}
+	return errors.As(err, new(*fieldError))
 }
 
 // planLines lists what an incident response revokes, what it leaves unchanged, and the remaining manual steps.
@@ -48,6 +80,9 @@ func planLines(p *wire.IncidentPlan) []string {
 			line := head + item.What
 			if len(item.Things) > 0 {
 				line += ": " + strings.Join(item.Things, ", ")
+			}
+			if omitted := item.Count - len(item.Things); omitted > 0 && len(item.Things) > 0 {
+				line += ", and " + strconv.Itoa(omitted) + " more"
 			}
 			if item.Next != "" {
 				line += " (" + item.Next + ")"

@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"errors"
 	"net/url"
 	"slices"
 	"strings"
@@ -111,7 +110,7 @@ func kmipClientsURL(string) string { return pageURL("kmip-clients") }
 var kmipClientOperations = []*operation{
 	{
 		name: "enroll-kmip-client", permission: rbac.EnrollKMIPClient, label: "Enroll client", title: "Enroll a KMIP client",
-		command: "cryptoserve kmip enroll NAME", returnURL: kmipClientsURL, notice: "KMIP client enrolled",
+		command: "cryptoserve kmip enroll NAME", returnURL: kmipClientsURL,
 		warning: kmipDisabledAlert,
 		fields: func(v *request, _ string) ([]field, error) {
 			store := field{Name: "store", Label: "Existing store", Help: "The client gets all keys in this store. "}
@@ -137,13 +136,16 @@ var kmipClientOperations = []*operation{
 				Name: f.text("name"), Store: f.text("store"), ReadOnly: f.checked("read_only"), Reason: f.text("reason"),
 				CSR: k.CSR, ValidityDays: k.ValidityDays, ClientCertificate: k.ClientCertificate, Proof: k.Proof,
 			})
-			return outcome{sections: enrollmentSections(&e, key), approval: e.Approval}, err
+			if e.Approval != nil {
+				return outcome{approval: e.Approval}.showing(enrollmentSections(&e, key)...), err
+			}
+			return done("KMIP client enrolled: %s", e.Client.Name).showing(enrollmentSections(&e, key)...), err
 		},
 	},
 	{
 		name: "renew-kmip-client", permission: rbac.RenewKMIPClient, label: "Renew", title: "Renew the certificate of {}",
 		button: "Renew certificate", command: "cryptoserve kmip renew {}", targetName: applicationName,
-		returnURL: kmipClientsURL, notice: "Certificate renewed", warning: kmipDisabledAlert,
+		returnURL: kmipClientsURL, warning: kmipDisabledAlert,
 		plan: func(v *request, id string) ([]string, error) {
 			// The key ID changes with the key, so reloading the result page does not replace the key again.
 			a, err := v.api.Application(v.ctx, id)
@@ -164,7 +166,8 @@ var kmipClientOperations = []*operation{
 			}
 			defer clear(key)
 			e, err := v.api.RenewKMIPClient(v.ctx, id, k)
-			return outcome{sections: enrollmentSections(&e, key)}, err
+			result := done("Certificate renewed until %s", timeCell(e.Client.ExpiresAt).Text)
+			return result.showing(enrollmentSections(&e, key)...), err
 		},
 	},
 }
@@ -187,13 +190,7 @@ const maxValidityDays = 36500
 
 // kmipCredential reads the fields of kmipCredentialFields. If generate is set, it also returns a new private key in PEM.
 func kmipCredential(f formValues, generate bool) (k wire.RenewKMIPClientRequest, key []byte, err error) {
-	for _, name := range []string{"csr", "client_certificate", "proof"} {
-		if certfile.HasPrivateKey([]byte(f.Get(name))) {
-			f.Del(name) // do not show it again in the form
-			err = errors.Join(err, &fieldError{name, "must not contain a private key"})
-		}
-	}
-	if err != nil {
+	if err := f.rejectPrivateKeys("csr", "client_certificate", "proof"); err != nil {
 		return k, nil, err
 	}
 	k = wire.RenewKMIPClientRequest{CSR: f.text("csr"), ClientCertificate: f.text("client_certificate"), Proof: f.text("proof")}

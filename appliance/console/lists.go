@@ -119,7 +119,12 @@ func usersPage(v *request) (*page, error) {
 			if email == "" {
 				email = "anyone with the code"
 			}
-			open.Rows = append(open.Rows, []cell{text(email), listCell(i.Roles, "none"), timeCell(i.ExpiresAt), {Buttons: v.buttons(i.ID, "uninvite-user")}})
+
+			var revoke cell
+			if v.canManage(i.Roles) {
+				revoke.Buttons = v.buttons(i.ID, "uninvite-user")
+			}
+			open.Rows = append(open.Rows, []cell{text(email), listCell(i.Roles, "none"), timeCell(i.ExpiresAt), revoke})
 		}
 		p.Sections = append(p.Sections, section{Title: "Pending invitations", Table: open})
 	}

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"strconv"
 	"strings"
 
 	"cryptoserve/api/wire"
@@ -44,30 +43,36 @@ func opaqueTokensSection(v *request, application string, manage bool) (section, 
 var issueOpaqueTokenOperation = &operation{
 	name: "issue-opaque-token", permission: rbac.IssueOpaqueToken, label: "Issue opaque token",
 	title: "Issue an opaque token for {}", button: "Issue", command: "cryptoserve app token create {}",
-	targetName: applicationName, returnURL: applicationURL, notice: "Credential issued",
+	targetName: applicationName, returnURL: applicationURL,
 	fields: func(*request, string) ([]field, error) {
 		return []field{
 			{Name: "name", Label: "Name", Help: "Where the token is used. Vault clients read it from VAULT_TOKEN."},
 			{
-				Name: "lifetime", Label: "Lifetime", Kind: selectField,
+				Name: "lifetime", Label: "Lifetime", Kind: selectField, Aliases: []string{"lifetime_seconds"},
 				Choices: choices([]string{"no expiry"}, credentialLifetimes...),
 			},
 			{Name: "approle", Label: "Issue an AppRole secret ID instead of a token", Kind: checkboxField},
 		}, nil
 	},
 	run: func(v *request, id string, f formValues) (outcome, error) {
-		days, _ := strconv.Atoi(strings.TrimSuffix(f.text("lifetime"), " days")) // 0 for no expiry
+		lifetime, err := f.lifetimeSeconds()
+		if err != nil {
+			return outcome{}, err
+		}
+
 		issued, err := v.api.IssueOpaqueToken(v.ctx, id, wire.IssueOpaqueTokenRequest{
-			Name: f.text("name"), LifetimeSeconds: days * 24 * 60 * 60, AppRole: f.checked("approle"),
+			Name: f.text("name"), LifetimeSeconds: lifetime, AppRole: f.checked("approle"),
 		})
+
+		result := done("Credential issued: %s, %s.", issued.ID, formatExpiry(issued.ExpiresAt))
 		once := []string{"Save this value now. It is shown only once."}
 		if issued.RoleID != "" {
-			return outcome{sections: []section{
-				{Code: &code{Label: "Role ID", Text: issued.RoleID}},
-				{Text: once, Code: &code{Label: "Secret ID", Text: issued.SecretID}},
-			}}, err
+			return result.showing(
+				section{Code: &code{Label: "Role ID", Text: issued.RoleID}},
+				section{Text: once, Code: &code{Label: "Secret ID", Text: issued.SecretID}},
+			), err
 		}
-		return outcome{sections: []section{{Text: once, Code: &code{Label: "Token", Text: issued.Token}}}}, err
+		return result.showing(section{Text: once, Code: &code{Label: "Token", Text: issued.Token}}), err
 	},
 }
 
@@ -75,14 +80,9 @@ var issueOpaqueTokenOperation = &operation{
 var revokeOpaqueTokenOperation = &operation{
 	name: "revoke-opaque-token", permission: rbac.RevokeOpaqueToken, label: "Revoke", title: "Revoke a token of {}",
 	planName: "token.delete", command: "cryptoserve app token revoke APPLICATION TOKEN-ID",
-	notice: "The token was revoked on all nodes.",
-	targetName: func(v *request, target string) (string, error) {
-		id, _, _ := strings.Cut(target, "/")
-		return applicationName(v, id)
-	},
-	returnURL: func(target string) string { id, _, _ := strings.Cut(target, "/"); return applicationURL(id) },
+	targetName: parentApplicationName, returnURL: parentApplicationURL,
 	run: func(v *request, target string, _ formValues) (outcome, error) {
 		id, token, _ := strings.Cut(target, "/")
-		return outcome{}, v.api.RevokeOpaqueToken(v.ctx, id, token)
+		return done("The token %s was revoked on all nodes.", token), v.api.RevokeOpaqueToken(v.ctx, id, token)
 	},
 }

@@ -53,6 +53,8 @@ type operation struct {
 	// they depend on form values. If the description changes between displaying and submitting the form, the operation
 	// does not run.
 	plan func(v *request, target string) ([]string, error)
+	// replanned, if set, replaces changedPlanAlert for a plan that depends on form values.
+	replanned func(v *request, target string) *alert
 	// review, if set, returns the sections that show the plan named by planName, and that plan's digest. Set this field
 	// if the API returns the plan as part of the target.
 	review func(v *request, target string) ([]section, string, error)

@@ -99,6 +99,9 @@ func (a *operation) checkSubmission(v *request, target, name string, submitted f
 	} else if _, now, err := a.effects(v, target); err != nil {
 		return nil, err
 	} else if now != seen { // form values can also change the plan
+		if a.replanned != nil {
+			return a.replanned(v, target), nil
+		}
 		return changedPlanAlert, nil
 	}
 

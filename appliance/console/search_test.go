@@ -14,8 +14,11 @@ var unsearchedViews = map[string][]string{
 		"{$}", "approvals", "cluster-settings", "backups", "certificates", "master-keys", "audit", "usage", "settings", "account",
 		"search", "suggestions", "monitoring", "contexts/{name}", "procedures", "support-bundle",
 	},
-	"shows objects that are found as another kind or by ID": {"tokens", "hsm-keys", "old-keys", "inventory", "kmip-clients", "versions"},
-	"is reference material":                                 {"roles", "algorithms", "api", "elements"},
+	"shows objects that are found as another kind or by ID": {
+		"tokens", "hsm-keys", "old-keys", "inventory", "kmip-clients", "versions",
+		"tenant-deletions",
+	},
+	"is reference material": {"roles", "algorithms", "api", "elements"},
 }
 
 func TestSearchFindsTasks(t *testing.T) {

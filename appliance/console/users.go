@@ -1,10 +1,6 @@
 package console
 
 import (
-	"cmp"
-	"slices"
-	"strings"
-
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -32,10 +28,6 @@ func userPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	change := "disable-user"
-	if u.Status != "active" {
-		change = "enable-user"
-	}
 	p := &page{
 		Title: u.Name, Parent: &link{Text: "Users", URL: pageURL("users")}, Lead: u.DisplayName,
 		Alert: restrictionAlert(u.ApprovalRestriction()),
@@ -47,14 +39,7 @@ func userPage(v *request) (*page, error) {
 	case u.ID == v.user.User.ID:
 		p.Buttons = []link{{Text: "Manage your account", URL: pageURL("account")}}
 	case v.canManage(u.Roles):
-		acts := []string{"user-roles", change, "reset-password", "end-user-sessions", "contain-person", "delete-user"}
-		if u.Passkeys > 0 {
-			acts = slices.Insert(acts, 3, "remove-passkeys")
-		}
-		if u.Service {
-			acts = []string{"issue-credential", "user-roles", change, "contain-person", "delete-user"}
-		}
-		p.Buttons = v.buttons(u.ID, acts...)
+		p.Buttons = v.buttons(u.ID, userActions(&u)...)
 	}
 	answers, err := v.profileSections(userProfile(v, &u))
 	if err != nil {
@@ -71,6 +56,34 @@ func userPage(v *request) (*page, error) {
 	return p, nil
 }
 
+// userActions returns the operations that apply to a user's kind and status.
+func userActions(u *wire.User) []string {
+	enabled := u.Status == "active"
+
+	var names []string
+	if u.Service && enabled {
+		names = append(names, "issue-credential")
+	}
+
+	names = append(names, "user-roles")
+	if enabled {
+		names = append(names, "disable-user")
+	} else {
+		names = append(names, "enable-user")
+	}
+
+	if !u.Service && u.Issuer == "" {
+		names = append(names, "reset-password")
+	}
+	if u.Passkeys > 0 {
+		names = append(names, "remove-passkeys")
+	}
+	if !u.Service {
+		names = append(names, "end-user-sessions")
+	}
+	return append(names, "contain-person", "delete-user")
+}
+
 func userURL(id string) string { return pageURL("users", id) }
 
 func userName(v *request, id string) (string, error) {
@@ -78,14 +91,12 @@ func userName(v *request, id string) (string, error) {
 	return u.Name, err
 }
 
-// creatorCell links to the user who created an object, unless that user was deleted or may not be viewed.
+// creatorCell names the user who created an object.
 func creatorCell(v *request, id string) cell {
-	if strings.HasPrefix(id, "user_") && v.can(rbac.ReadUser) {
-		if name, err := userName(v, id); err == nil {
-			return linkCell(name, "users", id)
-		}
+	if id == "" {
+		return text("the appliance")
 	}
-	return text(cmp.Or(id, "the appliance"))
+	return subjectCell(v, nil, id)
 }
 
 // userAreas are the kinds of objects that roles give access to, each with a typical action to view and to change one.

@@ -2,8 +2,10 @@ package console
 
 import (
 	"cmp"
+	"math"
 	"strings"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/entity"
@@ -12,12 +14,8 @@ import (
 func issuersPage(v *request) (*page, error) {
 	t := &table{Columns: []string{"Name", "Issuer", "Audience", "Keys", "Updated", ""}, Empty: "No trusted issuers."}
 	err := fillTable(v, t, v.api.AllIssuers, func(i *wire.Issuer) []cell {
-		keys := "discovery"
-		if !i.Discovery {
-			keys = plural(len(i.Keys), "static key")
-		}
 		return []cell{
-			text(i.Name), mono(i.Issuer), mono(i.Audience), text(keys), timeCell(i.UpdatedAt),
+			text(i.Name), mono(i.Issuer), mono(i.Audience), text(formatIssuerKeys(i)), timeCell(i.UpdatedAt),
 			{Buttons: v.buttons(i.Name, "set-issuer-keys", "remove-issuer")},
 		}
 	})
@@ -28,8 +26,8 @@ func issuersPage(v *request) (*page, error) {
 }
 
 // bindingsSection lists an application's workload bindings, with buttons if the user may manage the application.
-func bindingsSection(v *request, application string, manage bool) (section, error) {
-	list, err := v.api.Bindings(v.ctx, application)
+func bindingsSection(v *request, a *wire.Application, manage bool) (section, error) {
+	list, err := v.api.Bindings(v.ctx, a.ID)
 	t := &table{
 		Columns: []string{"Issuer", "Audience", "Subject", "Claims", "Required role", "Login tokens", ""},
 		Empty:   "No workload bindings.",
@@ -45,36 +43,69 @@ func bindingsSection(v *request, application string, manage bool) (section, erro
 			text(lifetime.String()), {},
 		}
 		if manage {
-			row[len(row)-1].Buttons = v.buttons(application+"/"+b.ID, "remove-binding")
+			row[len(row)-1].Buttons = v.buttons(a.ID+"/"+b.ID, "remove-binding")
 		}
 		t.Rows = append(t.Rows, row)
 	}
 	s := section{Title: "Workload bindings", Table: t}
-	if manage {
-		s.Buttons = v.buttons(application, "add-binding")
+	switch {
+	case !manage || certificateOnly(a):
+	case lacksIssuers(v):
+		s.Text = []string{"A binding needs a trusted issuer, which an administrator must add first."}
+		s.Buttons = []link{{Text: "Trusted issuers", URL: issuersURL("")}}
+	default:
+		s.Buttons = v.buttons(a.ID, "add-binding")
 	}
 	return s, err
 }
 
-func issuersURL(string) string { return pageURL("issuers") }
-
-// savedIssuer shows the warnings about skipped keys, if any, before it returns to the list of issuers.
-func savedIssuer(warnings []string) (out outcome) {
-	if len(warnings) > 0 {
-		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: warnings}}}}
+// lacksIssuers reports whether the tenant is known to trust no issuer.
+func lacksIssuers(v *request) bool {
+	for range v.api.AllIssuers(v.ctx, &client.Page{Limit: 1}) {
+		return false
 	}
-	return out
+	return true
 }
 
-var issuerKeyFields = []field{
-	{
-		Name: "jwks", Label: "JWKS", Kind: textareaField, Help: "The issuer's public keys, as a JWK Set or SPIFFE " +
-			"bundle. Each key gets all of the issuer's applications, so give another cluster its own issuer.",
-	},
-	{
-		Name: "discovery", Label: "Fetch the keys through discovery instead", Kind: checkboxField,
-		Help: "An operator must first allow the issuer in the cluster settings.",
-	},
+func issuersURL(string) string { return pageURL("issuers") }
+
+// savedIssuer reports the keys that an issuer has after it was added or changed, and any warnings about skipped keys.
+func savedIssuer(i *wire.Issuer, verb string) outcome {
+	result := done("The issuer %s was %s. Keys: %s.", i.Name, verb, formatIssuerKeys(i))
+	if len(i.Warnings) > 0 {
+		result = result.showing(section{Alerts: []alert{{Level: "warn", Lines: i.Warnings}}})
+	}
+	return result
+}
+
+func formatIssuerKeys(i *wire.Issuer) string {
+	if i.Discovery {
+		return "discovery"
+	}
+	return plural(len(i.Keys), "static key")
+}
+
+func issuerKeyFields(discovery bool) []field {
+	return []field{
+		{
+			Name: "jwks", Label: "JWKS", Kind: textareaField, Help: "The issuer's public keys, as a JWK Set or SPIFFE " +
+				"bundle. Each key gets all of the issuer's applications, so give another cluster its own issuer.",
+		},
+		{
+			Name: "discovery", Label: "Fetch the keys through discovery instead", Kind: checkboxField,
+			Value: checkboxValue(discovery), Help: "An operator must first allow the issuer in the cluster settings.",
+		},
+	}
+}
+
+// storedIssuerKeyFields opens with an issuer's current source of keys. The API does not return a stored JWKS.
+func storedIssuerKeyFields(v *request, name string) ([]field, error) {
+	for i, err := range v.api.AllIssuers(v.ctx, &client.Page{Contains: name}) {
+		if err != nil || i.Name == name {
+			return issuerKeyFields(i.Discovery), err
+		}
+	}
+	return nil, errNotFound
 }
 
 var bindingLoginFields = []field{
@@ -97,7 +128,7 @@ var bindingLoginFields = []field{
 var workloadOperations = []*operation{
 	{
 		name: "add-issuer", permission: rbac.CreateIssuer, label: "Add issuer", title: "Add trusted issuer",
-		button: "Add issuer", returnURL: issuersURL, notice: "The issuer was added.",
+		button: "Add issuer", returnURL: issuersURL,
 		command: "cryptoserve issuer add NAME --issuer URL --audience TEXT --jwks FILE",
 		fields: func(*request, string) ([]field, error) {
 			return append([]field{
@@ -113,39 +144,39 @@ var workloadOperations = []*operation{
 					Name: "audience", Label: "Audience", Kind: textField, Required: true,
 					Help: "The tokens' aud claim. Choose a value that no other service or tenant uses.",
 				},
-			}, issuerKeyFields...), nil
+			}, issuerKeyFields(false)...), nil
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			issuer, err := v.api.CreateIssuer(v.ctx, wire.CreateIssuerRequest{
 				Name: f.text("name"), Issuer: f.text("issuer"), Audience: f.text("audience"), JWKS: f.text("jwks"),
 				Discovery: f.checked("discovery"),
 			})
-			return savedIssuer(issuer.Warnings), err
+			return savedIssuer(&issuer, "added"), err
 		},
 	},
 	{
 		name: "set-issuer-keys", permission: rbac.SetIssuerKeys, label: "Replace keys",
 		title: "Replace the keys of issuer {}", button: "Replace keys", returnURL: issuersURL,
-		command: "cryptoserve issuer set-keys {} --jwks FILE", notice: "The keys were replaced on all nodes.",
-		fields: func(*request, string) ([]field, error) { return append([]field{}, issuerKeyFields...), nil },
+		command: "cryptoserve issuer set-keys {} --jwks FILE",
+		plan:    explanation("The new keys replace all current ones. Tokens that another key signed are then rejected."),
+		fields:  storedIssuerKeyFields,
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			issuer, err := v.api.SetIssuerKeys(v.ctx, name, wire.SetIssuerKeysRequest{
 				JWKS: f.text("jwks"), Discovery: f.checked("discovery"),
 			})
-			return savedIssuer(issuer.Warnings), err
+			return savedIssuer(&issuer, "updated on all nodes"), err
 		},
 	},
 	{
 		name: "remove-issuer", permission: rbac.DeleteIssuer, label: "Remove", title: "Remove issuer {}",
 		planName: "issuer.delete", returnURL: issuersURL, command: "cryptoserve issuer remove {} --yes",
-		notice: "The issuer and its bindings were removed.",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DeleteIssuer(v.ctx, name)
+			return done("The issuer %s and its bindings were removed.", name), v.api.DeleteIssuer(v.ctx, name)
 		},
 	},
 	{
 		name: "add-binding", permission: rbac.CreateBinding, label: "Add binding", title: "Bind a workload to {}",
-		button: "Add binding", targetName: applicationName, returnURL: applicationURL, notice: "The binding was added.",
+		button: "Add binding", targetName: applicationName, returnURL: applicationURL,
 		command: "cryptoserve app bind {} --issuer NAME --subject TEXT",
 		fields: func(v *request, _ string) ([]field, error) {
 			return append([]field{
@@ -161,8 +192,8 @@ var workloadOperations = []*operation{
 			}, bindingLoginFields...), nil
 		},
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			ttl, ttlErr := f.number("ttl_seconds")
-			maxTTL, maxErr := f.number("max_ttl_seconds")
+			ttl, ttlErr := f.numberBetween("ttl_seconds", 1, math.MaxInt32)
+			maxTTL, maxErr := f.numberBetween("max_ttl_seconds", 1, math.MaxInt32)
 			if err := cmp.Or(ttlErr, maxErr); err != nil {
 				return outcome{}, err
 			}
@@ -179,22 +210,17 @@ var workloadOperations = []*operation{
 					in.Claims = append(in.Claims, wire.ClaimCondition{Claim: claim, Value: value})
 				}
 			}
-			_, err := v.api.CreateBinding(v.ctx, id, in)
-			return outcome{}, err
+			b, err := v.api.CreateBinding(v.ctx, id, in)
+			return done("The binding was added for subject %s of issuer %s.", b.Subject, b.Issuer), err
 		},
 	},
 	{
 		name: "remove-binding", permission: rbac.DeleteBinding, label: "Remove", title: "Remove a binding of {}",
 		planName: "binding.delete", command: "cryptoserve app unbind BINDING",
-		notice: "The binding was removed on all nodes.",
-		targetName: func(v *request, target string) (string, error) {
-			id, _, _ := strings.Cut(target, "/")
-			return applicationName(v, id)
-		},
-		returnURL: func(target string) string { id, _, _ := strings.Cut(target, "/"); return applicationURL(id) },
+		targetName: parentApplicationName, returnURL: parentApplicationURL,
 		run: func(v *request, target string, _ formValues) (outcome, error) {
 			_, binding, _ := strings.Cut(target, "/")
-			return outcome{}, v.api.DeleteBinding(v.ctx, binding)
+			return done("The binding was removed on all nodes."), v.api.DeleteBinding(v.ctx, binding)
 		},
 	},
 }

@@ -16,6 +16,15 @@ import (
 
 var downloadLinks = regexp.MustCompile(`href="data:application/octet-stream;base64,([^"]+)" download="([^"]+)"`)
 
+// downloadedFiles returns the files that a page embeds, by name.
+func downloadedFiles(page string) map[string][]byte {
+	files := map[string][]byte{}
+	for _, m := range downloadLinks.FindAllStringSubmatch(page, -1) {
+		files[m[2]], _ = base64.StdEncoding.DecodeString(html.UnescapeString(m[1]))
+	}
+	return files
+}
+
 func TestConsoleKMIPClients(t *testing.T) {
 	testenv.Slow(t)
 	d := dev(t, filepath.Join(t.TempDir(), "D"), "--audit", "relaxed")
@@ -26,11 +35,7 @@ func TestConsoleKMIPClients(t *testing.T) {
 		if rejection != "" {
 			t.Fatalf("%s: got rejection %q, want success", path, rejection)
 		}
-		files := map[string][]byte{}
-		for _, m := range downloadLinks.FindAllStringSubmatch(text, -1) {
-			files[m[2]], _ = base64.StdEncoding.DecodeString(html.UnescapeString(m[1]))
-		}
-		return files
+		return downloadedFiles(text)
 	}
 	const enroll, warning = "/console/do/enroll-kmip-client/", "The certificate of NAS 1 expires at"
 	first := download(enroll, "name", "NAS 1", "key_type", "p256", "validity_days", "10")

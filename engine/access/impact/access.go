@@ -47,7 +47,7 @@ var accessOperations = []Operation{
 
 	{Action: rbac.DisableUser, plan: onDepartingUser(func(f *Facts, u *entity.User) []Effect {
 		return append([]Effect{f.sessionEffect(u), effect("The user cannot log in until the account is enabled again."),
-			f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
+			pendingEffect, f.createdApplicationsEffect(u)}, f.remainingCredentialEffects(u)...)
 	})},
 	{Action: rbac.DeleteUser, plan: onDepartingUser(func(f *Facts, u *entity.User) []Effect {
 		deleted := effect("The account is deleted. The user needs a new invitation to regain access.")
@@ -55,15 +55,14 @@ var accessOperations = []Operation{
 			deleted = effect("The account is deleted. The identity provider decides whether the user regains access.")
 		}
 
-		return slices.Concat([]Effect{f.sessionEffect(u), deleted, f.createdApplicationsEffect(u)},
+		return slices.Concat([]Effect{f.sessionEffect(u), deleted, pendingEffect, f.createdApplicationsEffect(u)},
 			f.remainingCredentialEffects(u), f.riskEffects(command.DeleteUser{Tenant: u.Tenant, User: u.ID}))
 	})},
 	{Action: rbac.EndUserSessions, plan: onUser(func(f *Facts, u *entity.User) []Effect {
-		return []Effect{f.sessionEffect(u), effect("The user's pending invitations, approvals and approval " +
-			"requests are also revoked. The user can log in again.")}
+		return []Effect{f.sessionEffect(u), pendingEffect, effect("The user can log in again.")}
 	})},
 	{Action: rbac.ResetPassword, plan: onUser(func(f *Facts, u *entity.User) []Effect {
-		return slices.Concat([]Effect{f.sessionEffect(u), effect("The user's current password stops working.")},
+		return slices.Concat([]Effect{f.sessionEffect(u), effect("The user's current password stops working."), pendingEffect},
 			f.resetPasskeyEffects(u), optionalEffect(f.RulesAfterReset, u))
 	})},
 	{Action: rbac.RemovePasskeys, plan: onUser(func(_ *Facts, u *entity.User) []Effect {
@@ -100,6 +99,11 @@ var accessOperations = []Operation{
 			hsmOnlyEffects(versions...))
 	})},
 }
+
+// PendingRevoked describes a side effect of every change to a user's roles, status or password.
+const PendingRevoked = "The user's pending invitations, approvals and approval requests are also revoked."
+
+var pendingEffect = effect(PendingRevoked)
 
 func onApplication(effects func(*Facts, *entity.Application) []Effect) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, id string) (*Plan, error) {

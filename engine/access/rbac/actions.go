@@ -94,7 +94,7 @@ var (
 	DisableApplication  = define("application.disable", creator|admins, mutating|withdraws, ConfirmPlan, EventDisable)
 	EnableApplication   = define("application.enable", creator|admins, mutating, NoConfirm, EventEnable)
 	DeleteApplication   = define("application.delete", creator|admins, mutating|withdraws, ConfirmName, EventDelete)
-	RotateTokens        = define("token.rotate", creator|admins, mutating|withdraws, ConfirmPlan, EventUpdate)
+	RotateTokens        = define("token.rotate", creator|admins, mutating|withdraws, ConfirmName, EventUpdate)
 	RevokeTokens        = define("token.revoke-all", creator|admins, mutating|withdraws, ConfirmName, EventDelete)
 	AddClientKey        = define("client-key.add", creator|admins|appliance, mutating, NoConfirm, EventCreate)
 	RemoveClientKey     = define("client-key.remove", creator|admins, mutating|withdraws, ConfirmPlan, EventDelete)
