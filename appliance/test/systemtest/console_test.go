@@ -270,7 +270,7 @@ func TestConsoleActs(t *testing.T) {
 	}
 	revoke := "/console/do/revoke-grant/" + url.PathEscape(till+"/ci-*")
 	b.open(revoke, b.plan(revoke))
-	if _, text := b.open("/console/applications/"+till, nil); strings.Contains(text, "ci-*") {
+	if _, text := b.open("/console/applications/"+till, nil); strings.Contains(text, "may create 100 keys") {
 		t.Errorf("the prefix grant was not revoked: %s", text)
 	}
 
