@@ -14493,7 +14493,7 @@ components:
       additionalProperties: false
       required: [effect, title, count]
       properties:
-        effect: { type: string, x-extensible-enum: [stops, repeat, changed, added, kept] }
+        effect: { type: string, x-extensible-enum: [stops, repeat, changed, deleted, added, kept] }
         title: { type: string }
         count: { type: integer, minimum: 0, description: "The total number of entries, including those that `detail` omits." }
         kinds: { type: array, items: { $ref: "#/components/schemas/RestoreCount" } }

@@ -20,6 +20,7 @@ var planSections = [entity.PlanEffects]wire.RestoreSection{
 	entity.PlanStops:   {Effect: "stops", Title: "Stops working, or may stop"},
 	entity.PlanRepeat:  {Effect: "repeat", Title: "Not restored; review and repeat"},
 	entity.PlanChanged: {Effect: "changed", Title: "Other changes"},
+	entity.PlanDeleted: {Effect: "deleted", Title: "Stays deleted"},
 	entity.PlanAdded:   {Effect: "added", Title: "Added"},
 	entity.PlanKept:    {Effect: "kept", Title: "Preserved"},
 }

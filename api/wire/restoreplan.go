@@ -43,6 +43,9 @@ func (r *BackupReport) PlanText() []PlanPart {
 	return slices.DeleteFunc(parts, func(p PlanPart) bool { return len(p.Lines) == 0 })
 }
 
+// RecordsChanged returns the number of records that a restore modified or brought back.
+func (r *BackupReport) RecordsChanged() int { return r.Replaced + r.AddedFound }
+
 func (p *RestorePlan) choicesPart() PlanPart {
 	var lines []string
 	for _, c := range p.Choices {

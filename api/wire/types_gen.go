@@ -4591,7 +4591,7 @@ type KeyChoice struct {
 //
 // The entries of a restore plan that have one effect.
 type RestoreSection struct {
-	// One of: stops, repeat, changed, added, kept.
+	// One of: stops, repeat, changed, deleted, added, kept.
 	Effect string `json:"effect"`
 	Title  string `json:"title"`
 	// The total number of entries, including those that detail omits.

@@ -98,6 +98,8 @@ func disabledApplication(a *entity.Application) *entity.Application {
 	return &next
 }
 
+const lostCredentials = "; its tokens, client keys and workload bindings do not come back, so issue new credentials"
+
 // addDisabled restores an application as disabled. Its client keys, tokens and bindings do not come back.
 func (p *planner) addDisabled(a *entity.Application, text string) {
 	next := disabledApplication(p.withValidReferences(a))
@@ -110,7 +112,7 @@ func (p *planner) addDisabled(a *entity.Application, text string) {
 	next.OnlyRestored = false
 
 	p.withdrawAll(next)
-	p.addAs(text, p.adding(tableApplications, next))
+	p.addAs(text+lostCredentials, p.adding(tableApplications, next))
 }
 
 // withValidReferences returns a copy of an application of the backup without grants for deleted contexts and stores,

@@ -94,7 +94,7 @@ func restoreLegacyMaster(p *planner, backup *keys.LegacyMaster) {
 			p.masters[backup.Number] = next.Number
 		}
 	case current.Destroyed() && !backup.Destroyed():
-		p.note(&p.plan.Kept, t, current, "remains destroyed")
+		p.noteDeleted(t, current, "remains destroyed")
 	case !current.Destroyed():
 		p.masters[backup.Number] = current.Number
 

@@ -219,7 +219,7 @@ func (p *planner) staysDeleted(t *table, record any) {
 	case t.class == classAccess && p.isReused(t.stampsOf(record).Born):
 		p.review(t, record, "is only in the backup, and was either lost or deleted; create it again if you need it")
 	case t.class != classCredential || t.name == tableBindings:
-		p.note(&p.plan.Kept, t, record, "remains deleted")
+		p.noteDeleted(t, record, remainsDeleted)
 	}
 }
 

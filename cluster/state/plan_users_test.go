@@ -56,7 +56,7 @@ func TestRestoreKeepsTheStricter(t *testing.T) {
 		"an application that was disabled": {nil, []command.Command{command.SetApplicationStatus{Tenant: "ten-a", Application: statetest.AppID("ten-a"), Status: entity.Disabled}},
 			func(v *TenantView) bool { return app(v).Status == entity.Disabled }, "keeps its current state"},
 		"an application that was deleted": {nil, []command.Command{command.DeleteApplication{Tenant: "ten-a", Application: statetest.AppID("ten-a")}},
-			func(v *TenantView) bool { return app(v).Status == entity.Disabled }, "restored as disabled"},
+			func(v *TenantView) bool { return app(v).Status == entity.Disabled }, "workload bindings do not come back"},
 		"a grant that was taken away": {nil, []command.Command{grants(true, false)}, func(v *TenantView) bool {
 			g, _ := app(v).Grant(statetest.Orchard)
 			return g.Encrypt && !g.Decrypt

@@ -40,6 +40,14 @@ func (r *restorePlan[R]) planBoth(p *planner, t *table, current, backup *R) {
 	if unordered && p.retry != nil {
 		p.reviews = append(p.reviews, func() { r.noteUnordered(p, t, backup) })
 	}
+
+	if p.retry != nil {
+		p.reviews = append(p.reviews, func() {
+			if now := r.counterpart(p.txn, t, backup); now != nil {
+				p.noteDeletedParts(t, now, backup, o)
+			}
+		})
+	}
 }
 
 // wholeCopy returns the backup's version of a record with the cluster's bookkeeping.

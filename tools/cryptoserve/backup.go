@@ -204,6 +204,7 @@ func backupReportView(r wire.BackupReport) table {
 	view = append(view, []any{"problems", r.ProblemsFound}).addAll("", r.Problems).addExcludedKeys(r.ExcludedKeys)
 	if r.Before != "" {
 		view = append(view, []any{"previous state", "saved in " + r.Before}, []any{"replaced", fmt.Sprintf("%d records", r.Replaced)})
+		view = append(view, []any{"brought back", fmt.Sprintf("%d records", r.AddedFound)})
 	}
 	view = view.addIfSet("HSM redundancy", r.Tokens)
 	return append(view, []any{"duration", fmt.Sprintf("%d ms", r.TookMS)})

@@ -126,6 +126,7 @@ const (
 	PlanStops   PlanEffect = iota // requests that succeed now may fail
 	PlanRepeat                    // a lost write does not come back
 	PlanChanged                   // any other change, or a record that comes back altered
+	PlanDeleted                   // what the cluster has deleted since the backup does not come back
 	PlanAdded                     // a record comes back as it was
 	PlanKept                      // the cluster's state stays
 	PlanEffects                   // the number of effects
