@@ -62,6 +62,8 @@ func Questions(p wire.SetupPlace) []Question {
 
 // Settings returns the questions for any new node, omitting settings that are already in its configuration file.
 func Settings(p wire.SetupPlace) []Question {
+	localBackups := filepath.Join(p.DataDir, "backups")
+
 	return slices.DeleteFunc([]Question{
 		{
 			Field: "config.cluster.name", Name: "Node name", Consequence: "Identifies this node in the console and CLI.", Default: p.Host,
@@ -102,10 +104,14 @@ func Settings(p wire.SetupPlace) []Question {
 			Default: "disabled", Choices: []string{"disabled", "preferred", "enabled"}, configKeys: []string{"fips.mode"}, set: configSetter("fips.mode"),
 		},
 		{
-			Field: "config.backup", Name: "Backup directory", Consequence: "Backups on a local disk are lost if this host is lost.",
-			Default: filepath.Join(p.DataDir, "backups"), Optional: true, configKeys: []string{"backup.targets"},
+			Field: Backup, Name: "Backup directory", Consequence: "Backups on a local disk are lost if this host is lost.",
+			Default: localBackups, Optional: true, configKeys: []string{"backup.targets"},
 			set: func(in *wire.FirstRun, text string) {
-				in.Config["backup"] = map[string]any{"targets": []any{map[string]any{"name": "first", "directory": text}}}
+				name := wire.ShareTarget
+				if filepath.Clean(text) == localBackups {
+					name = wire.LocalTarget
+				}
+				SetBackupTarget(in.Config, name, text)
 			},
 		},
 	}, func(q Question) bool {
@@ -114,6 +120,14 @@ func Settings(p wire.SetupPlace) []Question {
 		}
 		return slices.ContainsFunc(q.configKeys, func(name string) bool { return slices.Contains(p.Said, name) })
 	})
+}
+
+// Backup is the Field of the question for the backup directory.
+const Backup = "config.backup"
+
+// SetBackupTarget makes a directory the only backup target in a node's settings.
+func SetBackupTarget(config map[string]any, name, directory string) {
+	config["backup"] = map[string]any{"targets": []any{map[string]any{"name": name, "directory": directory}}}
 }
 
 // New returns an empty setup request.

@@ -37,6 +37,9 @@ const NoCustodians = "none, I accept the loss"
 // ShareTarget is the name of the backup target that SetupHost.BackupDir creates.
 const ShareTarget = "share"
 
+// LocalTarget is the name of the default backup target, which is in the node's data directory.
+const LocalTarget = "local"
+
 // Join states.
 const (
 	JoinAsking  = "asking"

@@ -36,7 +36,7 @@ func TestInterview(t *testing.T) {
 		t.Fatalf("%d checks, %v\n%s", checks, err, &screen)
 	}
 	got, err := json.Marshal(in)
-	const want = `{"version":1,"config":{"backup":{"targets":[{"directory":"/mnt/backups","name":"first"}]},"cluster":{"name":"node-7"},` +
+	const want = `{"version":1,"config":{"backup":{"targets":[{"directory":"/mnt/backups","name":"share"}]},"cluster":{"name":"node-7"},` +
 		`"fips":{"mode":"enabled"},"hsm":{"softhsm_dir":"/d/token"}},"owners":["alice","bob"],"dual_control":"enabled",` +
 		`"custodians":"none, I accept the loss"}`
 	if err != nil || string(got) != want {

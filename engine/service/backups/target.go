@@ -37,6 +37,7 @@ func (s *Service) BackupTargets() []BackupTarget {
 	if replaced := s.targets.Load(); replaced != nil {
 		targets = *replaced
 	}
+	targets = s.withScheduledName(targets)
 	if s.inDrill() {
 		return append([]BackupTarget{*s.config.Drill}, targets...)
 	}
@@ -44,7 +45,9 @@ func (s *Service) BackupTargets() []BackupTarget {
 }
 
 // BackupDirectory returns the path of this node's directory target with the given name, or "" if it has none.
+// A share may go by another name; see scheduledName.
 func (s *Service) BackupDirectory(name string) string {
+	name = s.scheduledName(name)
 	for _, t := range s.BackupTargets() {
 		if d, ok := t.Storage.(*backupfile.Directory); ok && t.Name == name {
 			return d.Path()
@@ -80,7 +83,7 @@ func (s *Service) target(name string) (*BackupTarget, error) {
 	}
 	var names []string
 	for i := range targets {
-		if targets[i].Name == name {
+		if targets[i].Name == name || len(targets) == 1 && targets[i].Name == s.scheduledName(name) {
 			return &targets[i], nil
 		}
 		names = append(names, targets[i].Name)
