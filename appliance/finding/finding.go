@@ -56,6 +56,8 @@ const (
 
 	// Development nodes share a disk with each other and with builds, so only a delay that risks a leader change counts.
 	developmentSlowWriteThreshold = time.Second
+	// The same applies to a node that has just joined, which writes the whole log in large batches.
+	catchUpSlowWriteThreshold = time.Second
 )
 
 // CheckCluster returns the quorum, clock skew, slow disk, standby and FIPS mode findings. They include node names.
@@ -75,7 +77,12 @@ func CheckCluster(s *membership.ClusterStatus, development bool) (list []Finding
 		if skew := time.Duration(m.Status.Skew) * time.Millisecond; skew.Abs() > maxSkew {
 			skewed = append(skewed, fmt.Sprintf("%s by %v", m.Record.Name, skew))
 		}
-		if took := time.Duration(m.Status.LogWrite) * time.Microsecond; took > slowWrite && !m.Record.Standby {
+
+		limit := slowWrite
+		if m.JustJoined {
+			limit = catchUpSlowWriteThreshold
+		}
+		if took := time.Duration(m.Status.LogWrite) * time.Microsecond; took > limit && !m.Record.Standby {
 			slow = append(slow, fmt.Sprintf("%s took %v", m.Record.Name, took.Round(time.Millisecond)))
 		}
 	}

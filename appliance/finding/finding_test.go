@@ -52,6 +52,19 @@ func TestSlowDiskOfADevelopmentNode(t *testing.T) {
 	}
 }
 
+func TestCatchingUpIsNotASlowDisk(t *testing.T) {
+	for microseconds, want := range map[int64]int{150_000: 0, 1_500_000: 1} {
+		member := membership.MemberInfo{
+			Record: &entity.Member{}, Status: &entity.NodeStatus{Reachable: true, LogWrite: microseconds}, JustJoined: true,
+		}
+
+		list := CheckCluster(&membership.ClusterStatus{Members: []membership.MemberInfo{member}}, false)
+		if len(list) != want {
+			t.Errorf("a write of %d µs: got %v, want %d findings", microseconds, list, want)
+		}
+	}
+}
+
 func TestCheckCluster(t *testing.T) {
 	cluster := func(voters, healthy int, edit func(*entity.NodeStatus)) *membership.ClusterStatus {
 		s := &membership.ClusterStatus{

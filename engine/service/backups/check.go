@@ -159,7 +159,7 @@ func (s *Service) checkBackups(ctx context.Context, limit time.Duration) {
 	defer p.findOldShareBackups(ctx)
 	result, err := p.run(ctx)
 	if err != nil || s.runs.ctx.Err() != nil || ctx.Err() != nil && limit < checkTimeout {
-		return // the check was inconclusive; an HSM outage is reported separately
+		return // the check was inconclusive; an HSM outage or a missing master key is reported separately
 	}
 	c.read = p.read
 	if before := c.result.Swap(result); result.problem != nil && (before == nil || before.problem == nil) {
@@ -191,9 +191,10 @@ var (
 func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
 	result := &checkResult{}
 	expected := p.f.expectedBackups()
+	awaitsKey := p.f.awaitsMasterKey() // first, because the key may arrive during a read
 	for i, run := range expected {
 		found, err := p.retrieve(ctx, run)
-		if errors.Is(err, fault.HSMUnavailable) {
+		if errors.Is(err, fault.HSMUnavailable) || awaitsKey && errors.Is(err, backupfile.ErrWrongKey) {
 			return nil, err
 		}
 		if result.expected == nil {

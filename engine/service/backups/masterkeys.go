@@ -44,6 +44,18 @@ func (s *Service) missingMasterKeys(state LoadedState) (missing []string) {
 	return missing
 }
 
+// awaitsMasterKey reports whether this node lacks a cluster master key that another member holds, as it does right after
+// it has joined. It then cannot tell whether a backup is readable.
+func (s *Service) awaitsMasterKey() bool {
+	view := s.store.View()
+	return slices.ContainsFunc(view.MasterKeys(), func(m *entity.MasterKey) bool {
+		lacks := m.Live() && m.Tenant == "" && !slices.Contains(s.keys.Held(), m.Generation)
+		return lacks && slices.ContainsFunc(view.Members(), func(other *entity.Member) bool {
+			return other.ID != s.nodes.ID && other.Status == entity.MemberActive && m.Held(other.ID)
+		})
+	})
+}
+
 // masterKeyProblem returns why this node's HSM cannot provide master key generation m, or "" if it can.
 func (s *Service) masterKeyProblem(m *entity.MasterKey) string {
 	if !slices.Contains(s.keys.Held(), m.Generation) {

@@ -19,6 +19,8 @@ type MemberInfo struct {
 	Record *entity.Member
 	// Status is the node's health and Raft status. It is nil for a removed node.
 	Status *entity.NodeStatus
+	// JustJoined means that the node's recent Raft log writes may include its copy of the whole log.
+	JustJoined bool
 	// Certificates lists the certificates that the node presents or trusts. It is empty if the node is unreachable.
 	Certificates []nodes.Certificate
 	// Installed is the version installed on the node's host, or empty if unknown.
@@ -149,7 +151,7 @@ func (s *Service) statusOf(ctx context.Context, view usecase.View) (*ClusterStat
 	now := s.nodes.Raft.Nodes(ctx)
 	leads := -1
 	for _, m := range view.Members() {
-		info := MemberInfo{Record: m}
+		info := MemberInfo{Record: m, JustJoined: justJoined(m, s.now())}
 		i := slices.IndexFunc(now, func(n entity.NodeStatus) bool { return n.ID == m.ID })
 		if i >= 0 && m.Status == entity.MemberActive {
 			info.Status = &now[i]

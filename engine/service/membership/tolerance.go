@@ -57,6 +57,13 @@ func adviseRepair(tolerance string, unhealthy []string) string {
 // disruptiveWrite is the duration of a Raft log write that can cost a node its place in the quorum.
 const disruptiveWrite = 750 * time.Millisecond
 
+// catchUpPeriod is how long after a join the writes of a node say little about its disk.
+const catchUpPeriod = time.Minute
+
+func justJoined(m *entity.Member, now time.Time) bool {
+	return now.Sub(time.UnixMilli(m.JoinedAt)).Abs() < catchUpPeriod
+}
+
 // slowVoters returns the names of the unhealthy voters whose data disk is slow or stalled.
 func slowVoters(view usecase.View, statuses []entity.NodeStatus) (names []string) {
 	for i := range statuses {
