@@ -139,7 +139,7 @@ func resourceCell(v *request, names map[string]string, r *wire.AuditRecord) cell
 	case c.Text == r.Resource && (slices.Contains(rbac.KeyActions(), action) || action == rbac.CreateKey || action == rbac.RotateKey):
 		return v.keyLink(c.Text)
 	}
-	return c
+	return withJoinName(c, r)
 }
 
 // objectFacts lists the objects that an audit record names.

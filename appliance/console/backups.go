@@ -40,7 +40,7 @@ func backupsPage(v *request) (*page, error) {
 	if s := b.Schedule; s != nil {
 		schedule = []fact{
 			{"Frequency", text(formatInterval(s.EveryMinutes) + ", to target " + s.Target)}, {"Restore rehearsal", text(formatInterval(s.RehearseMinutes))},
-			{"Retention", text(fmt.Sprintf("%d latest, %d daily, %d weekly, %d monthly", s.Keep, s.Days, s.Weeks, s.Months))},
+			{"Retention", text(formatRetention(s))},
 		}
 	}
 	stored := &table{
@@ -85,6 +85,10 @@ func backupsPage(v *request) (*page, error) {
 	return p, nil
 }
 
+func formatRetention(s *wire.BackupSchedule) string {
+	return fmt.Sprintf("%d latest, %d daily, %d weekly, %d monthly", s.Keep, s.Days, s.Weeks, s.Months)
+}
+
 // downloadButton links directly to the API endpoint that serves the backup file.
 func downloadButton(v *request, id string) []link {
 	if !v.can(rbac.ReadBackup) {
@@ -94,6 +98,10 @@ func downloadButton(v *request, id string) []link {
 }
 
 func backupsURL(string) string { return pageURL("backups") }
+
+func restoreOutcome(r *wire.BackupReport) outcome {
+	return done("Backup restored: %s changed", plural(r.RecordsChanged(), "record")).showing(backupReportSections(r)...)
+}
 
 // backupReportSections shows the report of a restore or restore rehearsal.
 func backupReportSections(r *wire.BackupReport) []section {
@@ -115,7 +123,7 @@ func backupReportSections(r *wire.BackupReport) []section {
 	}
 	if r.Before != "" {
 		alerts[0].Lines = slices.Insert(verdict.Lines, 0, "The backup was restored.")
-		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed", countCell(r.Replaced)})
+		parts[0].Facts = append(parts[0].Facts, fact{"Backup taken before the restore", mono(r.Before)}, fact{"Records changed", countCell(r.RecordsChanged())})
 	}
 	parts = append(parts, excludedKeySections(r.ExcludedKeys)...)
 	return append(restorePlanSections(r, alerts), parts...)
@@ -182,20 +190,30 @@ func backupTargetField(v *request, current string) (field, error) {
 
 var backupOperations = []*operation{
 	{
-		name: "create-backup", permission: rbac.CreateBackup, label: "Back up now", title: "Back up now", command: "cryptoserve backup create", returnURL: backupsURL,
-		notice: "The backup was created.",
+		name:       "create-backup",
+		permission: rbac.CreateBackup,
+		label:      "Back up now",
+		title:      "Back up now",
+		command:    "cryptoserve backup create",
+		returnURL:  backupsURL,
 		fields: func(v *request, _ string) ([]field, error) {
 			target, err := backupTargetField(v, "")
 			return []field{target}, err
 		},
 		run: func(v *request, _ string, f formValues) (outcome, error) {
 			run, err := v.api.CreateBackup(v.ctx, wire.CreateBackupRequest{Target: f.text("target")})
-			return outcome{sections: excludedKeySections(run.Excluded())}, err
+			out := done("The backup was created. It is %s in target %s.", run.Backup, run.Target)
+			return out.showing(excludedKeySections(run.Excluded())...), err
 		},
 	},
 	{
-		name: "rehearse-backup", permission: rbac.RehearseBackup, label: "Rehearse", title: "Rehearse a restore", button: "Rehearse", returnURL: backupsURL,
-		command: "cryptoserve backup rehearse {}", notice: "Restore rehearsal report",
+		name:       "rehearse-backup",
+		permission: rbac.RehearseBackup,
+		label:      "Rehearse",
+		title:      "Rehearse a restore",
+		button:     "Rehearse",
+		returnURL:  backupsURL,
+		command:    "cryptoserve backup rehearse {}",
 		plan: explanation("A rehearsal decrypts and verifies the backup and previews the restore with these options. " +
 			"It lists up to 100 records in each part of the plan; the CLI lists all."),
 		fields: func(v *request, _ string) ([]field, error) { return restoreFields(v), nil },
@@ -204,12 +222,16 @@ var backupOperations = []*operation{
 			if err != nil {
 				return outcome{}, err
 			}
-			return outcome{sections: rehearsalSections(v, &r, f)}, nil
+			return notDone("Restore rehearsal report").showing(rehearsalSections(v, &r, f)...), nil
 		},
 	},
 	{
-		name: "restore-backup", permission: rbac.RestoreBackup, label: "Restore", title: "Restore backup {}", planName: "backup.restore",
-		returnURL: backupsURL, notice: "Backup restored",
+		name:       "restore-backup",
+		permission: rbac.RestoreBackup,
+		label:      "Restore",
+		title:      "Restore backup {}",
+		planName:   "backup.restore",
+		returnURL:  backupsURL,
 		command: "cryptoserve backup restore {} --reason TEXT\n# or, to use the backup's side of a key\n" +
 			"cryptoserve backup restore {} --reason TEXT --use-backup-key KEY",
 		fields: func(v *request, _ string) ([]field, error) {
@@ -220,21 +242,35 @@ var backupOperations = []*operation{
 			if err != nil {
 				return awaitingApproval(v, id, err)
 			}
-			return outcome{sections: backupReportSections(&r)}, nil
+			return restoreOutcome(&r), nil
 		},
 	},
 	{
-		name: "dismiss-backup", permission: rbac.DismissBackup, label: "Dismiss", title: "Dismiss backup finding {}",
-		planName: "backup.dismiss", returnURL: backupsURL, command: "cryptoserve backup dismiss {} --reason TEXT",
-		notice: "The finding was dismissed.",
-		fields: func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
+		name:       "dismiss-backup",
+		permission: rbac.DismissBackup,
+		label:      "Dismiss",
+		title:      "Dismiss backup finding {}",
+		planName:   "backup.dismiss",
+		returnURL:  backupsURL,
+		command:    "cryptoserve backup dismiss {} --reason TEXT",
+		fields:     func(*request, string) ([]field, error) { return []field{reasonField(true)}, nil },
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			_, err := v.api.DismissBackup(v.ctx, id, wire.DismissBackupRequest{Reason: f.text("reason")})
-			return awaitingApproval(v, id, err)
+			dismissed, err := v.api.DismissBackup(v.ctx, id, wire.DismissBackupRequest{Reason: f.text("reason")})
+			if err != nil {
+				return awaitingApproval(v, id, err)
+			}
+			return done("The finding was dismissed for %s.", dismissed.Backup), nil
 		},
 	},
 	{
-		name: "backup-schedule", permission: rbac.SetBackupSchedule, label: "Edit schedule", title: "Edit backup schedule", button: "Save", returnURL: backupsURL,
-		command: "cryptoserve backup schedule --every INTERVAL", notice: "The backup schedule was saved.", fields: scheduleFields, run: setSchedule,
+		name:       "backup-schedule",
+		permission: rbac.SetBackupSchedule,
+		label:      "Edit schedule",
+		title:      "Edit backup schedule",
+		button:     "Save",
+		returnURL:  backupsURL,
+		command:    "cryptoserve backup schedule --every INTERVAL",
+		fields:     scheduleFields,
+		run:        setSchedule,
 	},
 }

@@ -85,6 +85,15 @@ func (f formValues) count(name string) (uint32, error) {
 	return uint32(n), err //nolint:gosec // formValues.number checks the range
 }
 
+// positiveCount is like count, but rejects 0, which the node would replace with its default.
+func (f formValues) positiveCount(name string) (uint32, error) {
+	n, err := f.count(name)
+	if err == nil && n == 0 {
+		return 0, &fieldError{name, "must be at least 1"}
+	}
+	return n, err
+}
+
 func setSchedule(v *request, _ string, f formValues) (outcome, error) {
 	s, err := readEdited(v, v.api.BackupSchedule)
 	if err != nil {
@@ -97,10 +106,11 @@ func setSchedule(v *request, _ string, f formValues) (outcome, error) {
 		return value
 	}
 
+	before := s
 	s.Target = f.text("target")
 	s.EveryMinutes = read(f.interval, "every")
 	s.RehearseMinutes = read(f.interval, "rehearse")
-	s.Keep = read(f.count, "keep")
+	s.Keep = read(f.positiveCount, "keep")
 	s.Days = read(f.count, "days")
 	s.Weeks = read(f.count, "weeks")
 	s.Months = read(f.count, "months")
@@ -108,7 +118,15 @@ func setSchedule(v *request, _ string, f formValues) (outcome, error) {
 		return outcome{}, err
 	}
 
-	_, err = v.api.SetBackupSchedule(v.ctx, s)
+	if s == before && s.Keep > 0 { // a saved schedule keeps at least one backup
+		return notDone("The backup schedule is unchanged."), nil
+	}
+
+	saved, err := v.api.SetBackupSchedule(v.ctx, s)
+	if err == nil {
+		return done("The backup schedule was saved. Frequency: %s. Retention: %s.", formatInterval(saved.EveryMinutes),
+			formatRetention(&saved)), nil
+	}
 	return awaitingRequest(v, err, func(pending []wire.ClusterRequest) bool {
 		return slices.ContainsFunc(pending, func(r wire.ClusterRequest) bool { return r.Schedule != nil && *r.Schedule == s })
 	})

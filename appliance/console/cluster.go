@@ -433,6 +433,12 @@ func masterKeysPage(v *request) (*page, error) {
 			"by a master key.",
 		Buttons: v.buttons("", acts...), Sections: []section{{Table: t}},
 	}
+	for _, kind := range []string{"rotation", "reseal", "retirement"} {
+		if pending := pendingRequestWarning(kind)(v); pending != nil && v.can(rbac.RetireMasterKey) {
+			pending.Next = ""
+			p.Sections[0].Alerts = append(p.Sections[0].Alerts, *pending)
+		}
+	}
 	p.Sections = append(p.Sections, replacedMasterKeySections(v, &keys)...)
 	if keys.CertifiedCount > 0 {
 		p.Sections = append(p.Sections, certifiedVersionsSection(&keys))

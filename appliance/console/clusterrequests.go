@@ -34,7 +34,7 @@ func clusterRequestSections(v *request) ([]section, error) {
 			buttons = append(v.buttons(r.ID, name), buttons...)
 		}
 		t.Rows = append(t.Rows, []cell{
-			text(r.Act), text(strings.Join(r.Details, "; ")), text(r.Requester), timeCell(r.ExpiresAt),
+			text(r.Act), text(strings.Join(requestDetails(&r), "; ")), text(r.Requester), timeCell(r.ExpiresAt),
 			{Buttons: buttons},
 		})
 	}
@@ -58,7 +58,7 @@ func clusterRequest(v *request, id string) (wire.ClusterRequest, error) {
 func clusterRequestLines(v *request, id string) ([]string, error) {
 	r, err := clusterRequest(v, id)
 	lines := []string{r.Act + ", requested by " + r.Requester + ":"}
-	for _, detail := range r.Details {
+	for _, detail := range requestDetails(&r) {
 		lines = append(lines, sentence(detail))
 	}
 
@@ -75,9 +75,14 @@ func approveOperation(
 	kind string, action rbac.Action, fields []field, run func(*request, *wire.ClusterRequest, formValues) (outcome, error),
 ) *operation {
 	return &operation{
-		name: "approve-" + kind, permission: action, label: "Approve", title: "Approve the " + kind + " of {}",
-		planName: string(action), plan: clusterRequestLines, command: "cryptoserve approval approve {}",
-		returnURL: approvalsURL, notice: "The request was approved.",
+		name:       "approve-" + kind,
+		permission: action,
+		label:      "Approve",
+		title:      "Approve the " + kind + " of {}",
+		planName:   string(action),
+		plan:       clusterRequestLines,
+		command:    "cryptoserve approval approve {}",
+		returnURL:  approvalsURL,
 		targetName: func(v *request, id string) (string, error) {
 			r, err := clusterRequest(v, id)
 			return r.Resource, err
@@ -88,7 +93,12 @@ func approveOperation(
 			if err != nil || r.Kind != kind {
 				return outcome{}, cmp.Or(err, error(errNotFound))
 			}
-			return run(v, &r, f)
+
+			out, err := run(v, &r, f)
+			if err != nil {
+				return awaitingApprover(v, err)
+			}
+			return out, nil
 		},
 	}
 }
@@ -101,24 +111,37 @@ var clusterRequestOperations = []*operation{
 	approveOperation("reseal", rbac.RetireMasterKey, nil, approveReseal),
 	approveOperation("rotation", rbac.RotateMasterKey, nil, approveRotation),
 	{
-		name: "approve-approvers", permission: rbac.ChangeDualControl, label: "Approve",
-		title: "Approve the change of dual control", plan: clusterRequestLines, returnURL: approvalsURL,
-		command: "cryptoserve approval approve {}", notice: "The request was approved.",
+		name:       "approve-approvers",
+		permission: rbac.ChangeDualControl,
+		label:      "Approve",
+		title:      "Approve the change of dual control",
+		plan:       clusterRequestLines,
+		returnURL:  approvalsURL,
+		command:    "cryptoserve approval approve {}",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			r, err := clusterRequest(v, id)
 			if err != nil || r.Kind != "approvers" {
 				return outcome{}, cmp.Or(err, error(errNotFound))
 			}
-			_, err = v.api.ChangeDualControl(v.ctx, r.DualControlChange())
-			return outcome{}, err
+
+			control, err := v.api.ChangeDualControl(v.ctx, r.DualControlChange())
+			if err != nil {
+				return awaitingApprover(v, err)
+			}
+			return done("The request was approved. %s", sentence(control.Summary)), nil
 		},
 	},
 	{
-		name: "reject-request", permission: rbac.RejectClusterRequest, label: "Reject", title: "Reject the request",
-		plan: clusterRequestLines, command: "cryptoserve approval reject {}", returnURL: approvalsURL,
-		notice: "The request was rejected. No changes were made.",
+		name:       "reject-request",
+		permission: rbac.RejectClusterRequest,
+		label:      "Reject",
+		title:      "Reject the request",
+		plan:       clusterRequestLines,
+		command:    "cryptoserve approval reject {}",
+		returnURL:  approvalsURL,
 		run: func(v *request, id string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.RejectClusterRequest(v.ctx, wire.ClusterRequestRejection{Request: id})
+			err := v.api.RejectClusterRequest(v.ctx, wire.ClusterRequestRejection{Request: id})
+			return notDone("The request was rejected. No changes were made."), err
 		},
 	},
 }
@@ -131,30 +154,30 @@ func approveRestore(v *request, r *wire.ClusterRequest, f formValues) (outcome, 
 	if err != nil {
 		return outcome{}, err
 	}
-	return outcome{sections: backupReportSections(&report)}, nil
+	return restoreOutcome(&report), nil
 }
 
 func approveRetention(v *request, r *wire.ClusterRequest, _ formValues) (outcome, error) {
 	if r.Schedule == nil {
 		return outcome{}, errNotFound
 	}
-	_, err := v.api.SetBackupSchedule(v.ctx, *r.Schedule)
-	return outcome{}, err
+	saved, err := v.api.SetBackupSchedule(v.ctx, *r.Schedule)
+	return done("The request was approved. Retention: %s.", formatRetention(&saved)), err
 }
 
 func approveDismissal(v *request, r *wire.ClusterRequest, f formValues) (outcome, error) {
-	_, err := v.api.DismissBackup(v.ctx, r.Resource, wire.DismissBackupRequest{Reason: f.text("reason")})
-	return outcome{}, err
+	dismissed, err := v.api.DismissBackup(v.ctx, r.Resource, wire.DismissBackupRequest{Reason: f.text("reason")})
+	return done("The request was approved. The finding was dismissed for %s.", dismissed.Backup), err
 }
 
 func approveReseal(v *request, r *wire.ClusterRequest, _ formValues) (outcome, error) {
-	_, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{Reseal: true})
-	return outcome{}, err
+	resealed, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{Reseal: true})
+	return resealOutcome(&resealed, r.Resource), err
 }
 
 func approveRetirement(v *request, r *wire.ClusterRequest, _ formValues) (outcome, error) {
 	retired, err := v.api.RetireMasterKey(v.ctx, r.Resource, wire.RetireMasterKeyRequest{
 		LoseBackups: r.LoseBackups, DeleteInherited: r.DeleteInherited, Abandon: r.Abandon,
 	})
-	return outcome{sections: retirementSections(&retired)}, err
+	return retirementOutcome(&retired, r.Resource, r.Abandon), err
 }

@@ -1,13 +1,9 @@
 package console
 
 import (
-	"cmp"
-	"errors"
-	"net/http"
 	"net/url"
 	"slices"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/procedure"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
@@ -141,27 +137,4 @@ func rehearsalSections(v *request, r *wire.BackupReport, f formValues) []section
 		form.Hidden = append(form.Hidden, field{Name: "keys", Value: f.text("keys")})
 	}
 	return slices.Concat(backupReportSections(r), []section{restore})
-}
-
-// awaitingApproval passes on the error of a restore or dismissal, unless the request now awaits a second operator.
-func awaitingApproval(v *request, backup string, err error) (outcome, error) {
-	return awaitingRequest(v, err, func(pending []wire.ClusterRequest) bool {
-		return procedure.PendingDecision(backup, pending) != nil
-	})
-}
-
-// awaitingRequest passes on the error of an operation, unless it is among the requests that await a second operator.
-func awaitingRequest(v *request, err error, isAmong func([]wire.ClusterRequest) bool) (outcome, error) {
-	denied, ok := errors.AsType[*client.Error](err)
-	if !ok || denied.Status != http.StatusForbidden {
-		return outcome{}, err
-	}
-	pending, _ := v.api.ClusterRequests(v.ctx) // without the list, the denial is shown
-	if !isAmong(pending.Requests) {
-		return outcome{}, err
-	}
-	return outcome{preview: &alert{
-		Level: "notice", Lines: []string{"No changes have been made yet.", sentence(denied.Detail)},
-		Buttons: []link{{Text: "View request", URL: cmp.Or(v.procedureURL(), pageURL("approvals"))}},
-	}}, nil
 }

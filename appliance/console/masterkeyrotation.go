@@ -59,7 +59,24 @@ func rotateMasterKey(v *request, _ string, f formValues) (outcome, error) {
 	}
 
 	started, err := v.api.RotateMasterKey(v.ctx, req)
-	return outcome{sections: rotatedVersionSections(&started)}, err
+	if err != nil {
+		return awaitingOwnRequest(v, err, "rotation", "")
+	}
+	return rotationOutcome(&started), nil
+}
+
+// rotationOutcome reports the state of the newest master key.
+func rotationOutcome(keys *wire.MasterKeys) outcome {
+	var newest wire.MasterKey
+	if n := len(keys.Generations); n > 0 {
+		newest = keys.Generations[n-1]
+	}
+
+	out := done("Master key %d is active.", newest.Generation)
+	if newest.ActiveAt == "" {
+		out = notDone("Master key %d is not active yet. The Master keys page shows the next step.", newest.Generation)
+	}
+	return out.showing(rotatedVersionSections(keys)...)
 }
 
 func masterKeyRotationRequest(v *request, f formValues) (wire.RotateMasterKeyRequest, error) {
@@ -92,7 +109,19 @@ func approveRotation(v *request, r *wire.ClusterRequest, _ formValues) (outcome,
 	}
 
 	started, err := v.api.RotateMasterKey(v.ctx, *r.Rotation)
-	return outcome{sections: rotatedVersionSections(&started)}, err
+	return rotationOutcome(&started), err
+}
+
+func resealOutcome(keys *wire.MasterKeys, generation string) outcome {
+	return done("The leader is resealing the data keys of master key %s.", generation).showing(warningSections(keys.Warnings)...)
+}
+
+func retirementOutcome(keys *wire.MasterKeys, generation string, abandoned bool) outcome {
+	out := done("Master key %s was retired. The nodes are deleting it from their HSMs.", generation)
+	if abandoned {
+		out = done("Master key %s was abandoned. It was not deleted from any HSM.", generation)
+	}
+	return out.showing(retirementSections(keys)...)
 }
 
 // retirementSections shows the backups that a retirement names, followed by what remains to do.

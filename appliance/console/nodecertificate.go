@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"errors"
-	"net/http"
 	"strings"
 
 	"cryptoserve/api/client"
@@ -86,54 +85,75 @@ func nodeCertificateSection(v *request, m *wire.ClusterMember) section {
 
 func certificatesURL(string) string { return pageURL("certificates") }
 
-const certificateInstalled = "The certificate was installed. The node serves it within seconds."
-
 var nodeCertificateOperations = []*operation{
 	{
-		name: "request-node-certificate", permission: rbac.RequestNodeCertificate, label: "Create request",
-		title: "Create a certificate request for {}", targetName: nodeName, returnURL: certificatesURL,
-		plan:    explanation("The request has the names in the node's configuration file. Its private key stays in the HSM."),
-		command: "cryptoserve cluster certificate request {}", notice: "Submit this request to your CA",
+		name:       "request-node-certificate",
+		permission: rbac.RequestNodeCertificate,
+		label:      "Create request",
+		title:      "Create a certificate request for {}",
+		targetName: nodeName,
+		returnURL:  certificatesURL,
+		plan:       explanation("The request has the names in the node's configuration file. Its private key stays in the HSM."),
+		command:    "cryptoserve cluster certificate request {}",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			name, _ := nodeName(v, id) // the ID can also name the file
 			r, err := v.api.RequestNodeCertificate(v.ctx, id)
-			return outcome{sections: []section{{
+			return done("Submit this request to your CA").showing(section{
 				Text: []string{"Ask for a TLS server certificate. Make clients trust your CA before you install it."},
 				Code: &code{Label: "Certificate signing request", Text: r.Request, File: cmp.Or(name, id) + ".csr"},
-			}}}, err
+			}), err
 		},
 	},
 	{
-		name: "install-node-certificate", permission: rbac.InstallNodeCertificate, label: "Install certificate",
-		title: "Install a certificate on {}", button: "Check or install", targetName: nodeName,
+		name:       "install-node-certificate",
+		permission: rbac.InstallNodeCertificate,
+		label:      "Install certificate",
+		title:      "Install a certificate on {}",
+		button:     "Check or install",
+		targetName: nodeName,
 		plan: explanation("Clients that do not trust the certificate's root CA can no longer connect to the node, so " +
 			"update them first. That includes this browser. Under dual control, a second operator must approve."),
 		command: "cryptoserve cluster certificate check {} FILE --root ROOT-FILE\n# then, to install it\n" +
 			"cryptoserve cluster certificate install {} FILE --root ROOT-FILE",
-		notice: certificateInstalled, fields: chainFields, run: installNodeCertificate, returnURL: certificatesURL,
+		fields:    chainFields,
+		run:       installNodeCertificate,
+		returnURL: certificatesURL,
 	},
 	{
-		name: "undo-node-certificate", permission: rbac.UndoNodeCertificate, label: "Undo",
-		title: "Return {} to an earlier certificate", button: "Replace certificate", targetName: nodeName,
-		plan:    explanation("Clients must trust the CA that you return to. Under dual control, a second operator must approve."),
-		command: "cryptoserve cluster certificate undo {}", notice: certificateInstalled,
-		fields: undoFields, returnURL: certificatesURL,
+		name:       "undo-node-certificate",
+		permission: rbac.UndoNodeCertificate,
+		label:      "Undo",
+		title:      "Return {} to an earlier certificate",
+		button:     "Replace certificate",
+		targetName: nodeName,
+		plan:       explanation("Clients must trust the CA that you return to. Under dual control, a second operator must approve."),
+		command:    "cryptoserve cluster certificate undo {}",
+		fields:     undoFields,
+		returnURL:  certificatesURL,
 		run: func(v *request, id string, f formValues) (outcome, error) {
-			_, err := v.api.UndoNodeCertificate(v.ctx, id, wire.UndoNodeCertificateRequest{To: f.Get("to")})
-			return certificateOutcome(v, id, err)
+			chain, err := v.api.UndoNodeCertificate(v.ctx, id, wire.UndoNodeCertificateRequest{To: f.Get("to")})
+			return certificateOutcome(v, id, &chain, err)
 		},
 	},
 	{
-		name: "approve-certificate", permission: rbac.InstallNodeCertificate, label: "Approve",
-		title: "Approve the certificate change", plan: clusterRequestLines, returnURL: certificatesURL,
-		command: "cryptoserve approval approve {}", notice: certificateInstalled,
+		name:       "approve-certificate",
+		permission: rbac.InstallNodeCertificate,
+		label:      "Approve",
+		title:      "Approve the certificate change",
+		plan:       clusterRequestLines,
+		returnURL:  certificatesURL,
+		command:    "cryptoserve approval approve {}",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			r, err := clusterRequest(v, id)
 			if err != nil || r.Kind != "certificate" {
 				return outcome{}, cmp.Or(err, error(errNotFound))
 			}
-			_, err = v.api.InstallNodeCertificate(v.ctx, r.Node, wire.InstallNodeCertificateRequest{Digest: r.Digest})
-			return outcome{}, err
+
+			chain, err := v.api.InstallNodeCertificate(v.ctx, r.Node, wire.InstallNodeCertificateRequest{Digest: r.Digest})
+			if err != nil {
+				return awaitingApprover(v, err)
+			}
+			return certificateInstalled(&chain), nil
 		},
 	},
 }
@@ -166,8 +186,8 @@ func installNodeCertificate(v *request, id string, f formValues) (outcome, error
 	}
 	in := wire.CheckNodeCertificateRequest{Chain: f.text("chain"), Root: f.text("root")}
 	if f.checked("install") {
-		_, err := v.api.InstallNodeCertificate(v.ctx, id, wire.InstallNodeCertificateRequest{Chain: in.Chain, Root: in.Root})
-		return certificateOutcome(v, id, err)
+		chain, err := v.api.InstallNodeCertificate(v.ctx, id, wire.InstallNodeCertificateRequest{Chain: in.Chain, Root: in.Root})
+		return certificateOutcome(v, id, &chain, err)
 	}
 	chain, err := v.api.CheckNodeCertificate(v.ctx, id, in)
 	result := &alert{Level: "notice", Lines: []string{"The certificate passed the checks. It was not installed."}}
@@ -189,17 +209,25 @@ func undoFields(v *request, id string) ([]field, error) {
 	return []field{{Name: "to", Label: "Return to", Kind: radioField, Required: true, Choices: options}}, err
 }
 
+func certificateInstalled(chain *wire.CertificateChain) outcome {
+	return done("The certificate was installed. The node serves it within seconds. %s", sentence(chain.Summary()))
+}
+
 // certificateOutcome shows a change that awaits a second operator as progress, although its status is 403.
-func certificateOutcome(v *request, id string, err error) (outcome, error) {
-	apiErr, ok := errors.AsType[*client.Error](err)
-	if !ok || apiErr.Status != http.StatusForbidden || !v.can(v.permission) {
+func certificateOutcome(v *request, id string, chain *wire.CertificateChain, err error) (outcome, error) {
+	if err == nil {
+		return certificateInstalled(chain), nil
+	}
+
+	denial, denied := denialOf(err)
+	if !denied || !v.can(v.permission) {
 		return outcome{}, err
 	}
 	if p, _ := v.api.CertificateProcedure(v.ctx, id); p.Request == "" {
 		return outcome{}, err
 	}
 	return outcome{preview: &alert{
-		Level: "notice", Lines: []string{"The certificate has not changed yet.", sentence(apiErr.Detail)},
+		Level: "notice", Lines: []string{"Requested. The certificate has not changed yet.", sentence(denial)},
 		Buttons: []link{{Text: "View progress", URL: certificatesURL(id)}},
 	}}, nil
 }

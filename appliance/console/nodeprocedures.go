@@ -121,6 +121,10 @@ func switchoverPage(v *request) (*page, error) {
 	if warning := procedure.SwitchoverWarning(&c, to); warning != "" {
 		p.Alert = &alert{Level: "warn", Lines: append([]string{warning}, p.Alert.Lines...)}
 	}
+	if !slices.Contains(to, c.Node) {
+		demoted := alert{Level: "warn", Lines: []string{servedBy(&c, asStandby)}, Next: "The result links to the new voters."}
+		p.Sections = append(p.Sections, section{Alerts: []alert{demoted}})
+	}
 	form, err := v.embed("switchover", strings.Join(to, ","), func(*formSpec) {})
 	p.Sections = append(p.Sections, form...)
 	return p, err
@@ -134,10 +138,14 @@ func switchoverURL(target string) string {
 
 // switchoverOperation takes the IDs of the new voters, separated by commas.
 var switchoverOperation = &operation{
-	name: "switchover", permission: rbac.SwitchOver, planName: "cluster.switchover", label: "Switch over",
-	title: "Switch over", command: "cryptoserve cluster switchover {} --yes", returnURL: switchoverURL,
-	arguments: func(target string) []string { return strings.Split(target, ",") },
-	notice:    "The switchover is complete.",
+	name:       "switchover",
+	permission: rbac.SwitchOver,
+	planName:   "cluster.switchover",
+	label:      "Switch over",
+	title:      "Switch over",
+	command:    "cryptoserve cluster switchover {} --yes",
+	returnURL:  switchoverURL,
+	arguments:  func(target string) []string { return strings.Split(target, ",") },
 	fields: func(*request, string) ([]field, error) {
 		return []field{{Name: "ignore-settings", Label: "Proceed even if settings differ", Kind: checkboxField}}, nil
 	},
@@ -150,8 +158,9 @@ var switchoverOperation = &operation{
 		if f.checked("ignore-settings") {
 			switchOver = v.api.SwitchOverIgnoringSettings
 		}
+		switched := done("The switchover is complete.")
 		if err := switchOver(v.ctx, to); err != nil || slices.Contains(to, c.Node) {
-			return outcome{}, err
+			return switched, err
 		}
 		moved := section{Text: []string{"This node is now a standby, so continue on a new voter.", directClients}}
 		var next string
@@ -161,6 +170,6 @@ var switchoverOperation = &operation{
 				moved.Facts = append(moved.Facts, fact{m.Name, cell{Text: m.API, URL: next}})
 			}
 		}
-		return outcome{sections: []section{moved}, returnURL: next}, nil
+		return switched.showing(moved).at(next), nil
 	},
 }

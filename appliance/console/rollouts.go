@@ -62,16 +62,26 @@ func rolloutStep(
 		return outcome{preview: &alert{Level: "warn", Lines: []string{sentence(why)}}}, nil
 	}
 	return &operation{
-		name: "rolling-" + path, permission: action, planName: string(action), label: "Continue",
-		title: "Restart the next node", command: command, arguments: rolloutNodes, notice: "The node is restarting.",
+		name:       "rolling-" + path,
+		permission: action,
+		planName:   string(action),
+		label:      "Continue",
+		title:      "Restart the next node",
+		command:    command,
+		arguments:  rolloutNodes,
 		returnURL: func(target string) string {
 			q, _ := rolloutParameters(target)
 			return procedureURL(path, q)
 		},
 		review: func(v *request, target string) ([]section, string, error) {
-			_, next := rolloutParameters(target)
+			q, next := rolloutParameters(target)
 			plan, err := v.api.PlanAct(v.ctx, wire.ActRequest{Act: string(action), Target: next})
-			return []section{{Title: "Checks for " + plan.Name, Text: plan.Effects}}, plan.Plan, err
+			checks := section{Title: "Checks for " + plan.Name, Text: plan.Effects}
+
+			if c, _ := v.api.Cluster(v.ctx); next != "" && c.Node == next {
+				checks.Alerts = []alert{*servingNodeAlert(&c, untilRestarted, procedureURL(path, q))}
+			}
+			return []section{checks}, plan.Plan, err
 		},
 		fields: func(v *request, target string) ([]field, error) {
 			q, _ := rolloutParameters(target)
@@ -93,7 +103,7 @@ func rolloutStep(
 			}
 			q.Set(currentParameter, next)
 			q.Set("interrupt", checkboxValue(f.checked("interrupt")))
-			return outcome{returnURL: procedureURL(path, q)}, err
+			return done("%s is restarting.", memberName(&c, next)).at(procedureURL(path, q)), err
 		},
 	}
 }

@@ -107,6 +107,9 @@ func parseAnswers(questions []interview.Question, f formValues) wire.FirstRun {
 	return in
 }
 
+// joinLabels maps the API fields of a join that are not questions to their form labels.
+var joinLabels = map[string]string{"code": "Invitation", "method": "Join method", "standby": "Join as a standby"}
+
 // answersAlert converts an API error to an alert that names invalid fields by their form labels. It returns nil for
 // errors that did not come from the API. withSetupCode has verified the code, so status 401 concerns an invitation.
 func answersAlert(questions []interview.Question, err error) *alert {
@@ -120,6 +123,7 @@ func answersAlert(questions []interview.Question, err error) *alert {
 		if q := interview.QuestionFor(questions, f.Field); q != nil {
 			name = q.Name
 		}
+		name = cmp.Or(joinLabels[name], name)
 		a.Lines = append(a.Lines, sentence(strings.TrimPrefix(name+": "+f.Detail, ": ")))
 	}
 	return a
@@ -217,6 +221,7 @@ func (s *setupWizard) provision(v *request, b *setupSession) (*page, error) {
 	}
 	if b.provisioned == nil || b.provisioned.Cluster != record.Cluster {
 		b.provisioned = &provisionedNode{FirstRunRecord: record, answers: b.checked.text, opened: make([]bool, len(record.Shares))}
+		b.provisioned.backupDir = sharedDirectory(interview.Questions(b.host), formValues{b.answers})
 	}
 	s.setProvisioned(b, b.provisioned)
 	return s.redirect(v, "/papers")

@@ -1,8 +1,8 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
-	"strings"
 
 	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
@@ -11,6 +11,8 @@ import (
 // joinRefreshSeconds is the reload interval of the join progress page.
 const joinRefreshSeconds = "5"
 
+const defaultJoinMethod = "wrap"
+
 func (s *setupWizard) joinPage(_ *request, b *setupSession) (*page, error) {
 	return joinForm(b, b.joinAlert), nil
 }
@@ -18,8 +20,13 @@ func (s *setupWizard) joinPage(_ *request, b *setupSession) (*page, error) {
 func joinForm(b *setupSession, why *alert) *page {
 	fields := []field{{
 		Name: "invitation", Label: "Invitation", Kind: textareaField, Required: true,
-		Help: "A cluster operator creates an invitation on the Nodes page or with 'cryptoserve cluster invite'. " +
-			"Each invitation admits one node.",
+		Help: "Paste the join command, or only its code. An operator creates it on the cluster's Nodes page. The " +
+			"command's backup directory and method replace the defaults below; its name and HSM are ignored.",
+	}, {
+		Name: "method", Label: "Join method", Kind: selectField,
+		Choices: choices([]string{defaultJoinMethod}, defaultJoinMethod, "shared", "preloaded"),
+		Help: "Choose shared if the node uses the other nodes' HSM partition, preloaded if you copied the master " +
+			"keys to its HSM, or wrap for an empty HSM that supports key transfer, such as softhsm.",
 	}, {
 		Name: "standby", Label: "Join as a standby", Kind: checkboxField,
 		Help: "A standby replicates the cluster to a second site. It does not vote or serve requests.",
@@ -38,12 +45,41 @@ func joinForm(b *setupSession, why *alert) *page {
 	}
 }
 
+// joinRequest converts the join form. The options of a pasted command apply where the form has its default.
+func joinRequest(questions []interview.Question, f formValues) wire.JoinCluster {
+	pasted := interview.ParseInvitation(f.Get("invitation"))
+	in := wire.JoinCluster{
+		Version: 1,
+		Code:    pasted.Code,
+		Config:  parseAnswers(questions, f).Config,
+		Method:  f.text("method"),
+		Standby: f.checked("standby") || pasted.Standby,
+	}
+
+	if cmp.Or(in.Method, defaultJoinMethod) == defaultJoinMethod {
+		in.Method = pasted.Method
+	}
+
+	asksForBackups := interview.QuestionFor(questions, interview.Backup) != nil
+	if asksForBackups && pasted.BackupDir != "" && sharedDirectory(questions, f) == "" {
+		interview.SetBackupTarget(in.Config, wire.ShareTarget, pasted.BackupDir)
+	}
+	return in
+}
+
+// sharedDirectory returns the backup directory in a form, or "" if it is the default.
+func sharedDirectory(questions []interview.Question, f formValues) string {
+	q := interview.QuestionFor(questions, interview.Backup)
+	if q == nil || f.text(q.Field) == q.Default {
+		return ""
+	}
+	return f.text(q.Field)
+}
+
 // submitInvitation starts joining a cluster.
 func (s *setupWizard) submitInvitation(v *request, b *setupSession) (*page, error) {
 	b.answers, b.join, b.joinAlert = v.r.PostForm, nil, nil
-	f := formValues{b.answers}
-	in := wire.JoinCluster{Version: 1, Code: strings.Join(strings.Fields(f.Get("invitation")), ""), Config: parseAnswers(interview.Settings(b.host), f).Config}
-	in.Standby = f.checked("standby")
+	in := joinRequest(interview.Settings(b.host), formValues{b.answers})
 	if _, err := v.api.JoinCluster(v.ctx, in); err != nil {
 		why := answersAlert(interview.Settings(b.host), err)
 		if why == nil {

@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
 )
 
@@ -20,6 +21,7 @@ import (
 type provisionedNode struct {
 	wire.FirstRunRecord
 	answers   string // in first-run.yaml format
+	backupDir string // empty unless it is a share
 	opened    []bool // which shares have been viewed
 	confirmed bool   // the user confirmed recording all secrets
 }
@@ -28,17 +30,28 @@ func (s *setupWizard) secretsPage(v *request, b *setupSession) (*page, error) {
 	if b.provisioned == nil {
 		return s.redirect(v, "")
 	}
-	return s.secretsForm(b, nil), nil
+	return secretsForm(b, nil), nil
 }
 
-func (s *setupWizard) secretsForm(b *setupSession, why *alert) *page {
-	if why == nil && s.replaced(b) {
-		why = &alert{
-			Level: "bad", Lines: []string{"The node was provisioned again from another browser. The secrets on " +
-				"this page are no longer valid; destroy any printed copies."},
-			Next: "Continue in the other browser.",
+// unlessReplaced guards a page that shows the result of provisioning, which another browser may have discarded.
+func (s *setupWizard) unlessReplaced(h setupHandler) setupHandler {
+	return func(v *request, b *setupSession) (*page, error) {
+		if b.provisioned == nil || !s.replaced(b) {
+			return h(v, b)
 		}
+
+		return &page{
+			Title: "No longer valid", Parent: &link{Text: "Settings", URL: setupPath},
+			Alert: &alert{
+				Level: "bad", Lines: []string{"The node was provisioned again from another browser. The passwords " +
+					"and shares shown in this one are no longer valid; destroy any printed copies."},
+				Next: "Continue in the other browser.",
+			},
+		}, nil
 	}
+}
+
+func secretsForm(b *setupSession, why *alert) *page {
 	r := b.provisioned
 	passwords := section{Title: "Initial passwords", Text: []string{
 		"Each owner signs in with their initial password and then changes it. Until then, they cannot request or approve " +
@@ -72,6 +85,9 @@ func (s *setupWizard) secretsForm(b *setupSession, why *alert) *page {
 		p.Sections = append(p.Sections, section{
 			Title: "Invitation for the next node", Text: []string{"This invitation admits one node and expires " + timeCell(r.InvitationEnds).Text + "."},
 			Code: &code{Label: "Invitation", Text: r.Invitation},
+		}, section{
+			Text: []string{"Run this command on the next node's host, or paste it into that node's join form."},
+			Code: &code{Label: "Join command", Text: interview.JoinCommand(r.Invitation, r.backupDir)},
 		})
 	}
 	p.Sections = append(p.Sections, section{Form: &formSpec{URL: setupPath + "/papers", Button: "Continue", Fields: []field{
@@ -116,11 +132,11 @@ func (s *setupWizard) confirmSecrets(v *request, b *setupSession) (*page, error)
 	missing := slices.Index(b.provisioned.opened, false)
 	switch {
 	case missing >= 0:
-		return s.renderRejection(v, http.StatusBadRequest, s.secretsForm(b, &alert{
+		return s.renderRejection(v, http.StatusBadRequest, secretsForm(b, &alert{
 			Level: "bad", Lines: []string{shareTitle(b.provisioned, missing) + " has not been viewed. Give it to its custodian before you continue."},
 		}))
 	case !(formValues{v.r.PostForm}).checked("kept"):
-		return s.renderRejection(v, http.StatusBadRequest, s.secretsForm(b, &alert{
+		return s.renderRejection(v, http.StatusBadRequest, secretsForm(b, &alert{
 			Level: "bad", Lines: []string{"Confirm that you have recorded all secrets. They cannot be shown again."},
 		}))
 	}
@@ -158,7 +174,7 @@ func (s *setupWizard) recordPage(v *request, b *setupSession) (*page, error) {
 	if r.Invitation != "" {
 		p.Sections = append(p.Sections, section{Title: "Add the next node", Text: []string{
 			"Start the next node and open its address in a browser. Select “Join an existing cluster” and enter " +
-				"the invitation.",
+				"the join command.",
 			"The new node displays a fingerprint. An owner verifies it on the Nodes page of this console and " +
 				"approves the request. If there are several owners, two must approve it, after changing their passwords.",
 		}})

@@ -182,7 +182,7 @@ func (a *administration) sealAndUnseal() {
 	b.open("/console/nodes")
 	b.choose("Seal cluster")
 	b.submit("Seal cluster")
-	b.requireTitle("Seal results")
+	b.requireText("Sealed ")
 	b.forbidText("not sealed")
 	for _, h := range a.hosts {
 		b.url = h.url()

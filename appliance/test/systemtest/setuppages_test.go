@@ -179,6 +179,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 	ready = other.open("/console/setup", worthless, http.StatusOK, "Review settings")
 	other.open("/console/setup/make", url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}, http.StatusOK, "mallory")
 	b.open("/console/setup/papers", nil, http.StatusOK, "no longer valid")
+	b.open("/console/setup/papers/1", nil, http.StatusOK, "No longer valid")
 	ready = b.open("/console/setup", answers, http.StatusOK, "Review settings")
 	papers = b.open("/console/setup/make", url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}, http.StatusOK, "Record the secrets")
 	if strings.Contains(papers, passwords["alice"]) {
@@ -243,7 +244,7 @@ func joinInBrowser(second, first *freshHost, ca, invitation string, passwords ma
 	answers := url.Values{"invitation": {"csj1_nothing"}}
 	b.open("/console/setup/joining", nil, http.StatusOK, "Request to join")
 	b.open("/console/setup/join", answers, http.StatusBadRequest, "alert bad", "csj1_nothing")
-	answers.Set("invitation", invitation[:40]+"\n"+invitation[40:])
+	answers.Set("invitation", "cryptoserve join "+invitation[:40]+"\n"+invitation[40:]+" --name NAME --method METHOD")
 	b.open("/console/setup/join", answers, http.StatusOK, "Waiting for approval")
 	asks, text := regexp.MustCompile(`approve (join_\w+) '([0-9a-f ]+)'`), ""
 	waitFor(t, "the digits to compare", func() bool {

@@ -1,0 +1,123 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/procedure"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+// The API denies a cluster operation that it has only recorded for a second operator. The console reports it as requested.
+
+// approvalRecorded is part of the denial that the first of two approvers gets.
+const approvalRecorded = "your approval is recorded"
+
+// denialOf returns the detail of an error with status 403.
+func denialOf(err error) (detail string, denied bool) {
+	apiErr, ok := errors.AsType[*client.Error](err)
+	if !ok || apiErr.Status != http.StatusForbidden {
+		return "", false
+	}
+	return apiErr.Detail, true
+}
+
+// awaitingOperator returns the outcome of an operation that awaits another operator.
+func awaitingOperator(v *request, title, denial string) outcome {
+	waiting := alert{
+		Level: "notice", Lines: []string{"No changes have been made yet.", sentence(denial)},
+		Buttons: []link{{Text: "View request", URL: cmp.Or(v.procedureURL(), pageURL("approvals"))}},
+	}
+	return notDone("%s", title).showing(section{Alerts: []alert{waiting}})
+}
+
+// awaitingRequest passes on the error of an operation, unless it is among the requests that await a second operator.
+func awaitingRequest(v *request, err error, isAmong func([]wire.ClusterRequest) bool) (outcome, error) {
+	denial, denied := denialOf(err)
+	if !denied {
+		return outcome{}, err
+	}
+
+	pending, _ := v.api.ClusterRequests(v.ctx) // without the list, the denial is shown
+	if !isAmong(pending.Requests) {
+		return awaitingApprover(v, err)
+	}
+	return awaitingOperator(v, "Requested: a second operator must approve", denial), nil
+}
+
+// awaitingApproval is awaitingRequest for a restore or dismissal.
+func awaitingApproval(v *request, backup string, err error) (outcome, error) {
+	return awaitingRequest(v, err, func(pending []wire.ClusterRequest) bool {
+		return procedure.PendingDecision(backup, pending) != nil
+	})
+}
+
+// awaitingOwnRequest is awaitingRequest for the user's request of a kind. An empty resource matches any.
+func awaitingOwnRequest(v *request, err error, kind, resource string) (outcome, error) {
+	return awaitingRequest(v, err, func(pending []wire.ClusterRequest) bool {
+		return slices.ContainsFunc(pending, func(r wire.ClusterRequest) bool {
+			return r.Kind == kind && v.ownsRequest(&r) && (resource == "" || r.Resource == resource)
+		})
+	})
+}
+
+// awaitingApprover passes on the error of an approval, unless it was recorded and needs another.
+func awaitingApprover(v *request, err error) (outcome, error) {
+	if denial, _ := denialOf(err); strings.Contains(denial, approvalRecorded) {
+		return awaitingOperator(v, "Approval recorded: another approver must follow", denial), nil
+	}
+	return outcome{}, err
+}
+
+// pendingRequestWarning returns an operation.warning that leads to the approval of other operators' requests of a kind,
+// because the operation's own form lacks their options.
+func pendingRequestWarning(kind string) func(*request) *alert {
+	return func(v *request) *alert {
+		if !v.can(rbac.ListJoins) {
+			return nil
+		}
+		pending, _ := v.api.ClusterRequests(v.ctx) // without the list, the node still rejects other options
+
+		a := &alert{Level: "warn", Next: "To agree, approve that request instead of submitting this form."}
+		for i := range pending.Requests {
+			if r := &pending.Requests[i]; r.Kind == kind && !v.ownsRequest(r) {
+				a.Lines = append(a.Lines, r.Requester+" has requested a "+kind+": "+strings.Join(requestDetails(r), "; ")+".")
+				review := link{Text: "Review request", URL: operationPath + "approve-" + kind + "/" + url.PathEscape(r.ID)}
+				a.Buttons = append(a.Buttons, review)
+			}
+		}
+
+		if len(a.Lines) == 0 {
+			return nil
+		}
+		return a
+	}
+}
+
+var (
+	trailingFlag = regexp.MustCompile(` \(--[a-z-]+\)$`)
+	restoreFlags = strings.NewReplacer(
+		" --force", " [force a rollback of access]",
+		" --new-cluster", " [accept another cluster's backup]",
+		" --ignore-problems", " [ignore inconsistent records and missing master keys]",
+		" --use-backup-key", " [use the backup's side of the key]",
+	)
+)
+
+// requestDetails describes a request without the CLI's flags.
+func requestDetails(r *wire.ClusterRequest) (details []string) {
+	for _, detail := range r.Details {
+		if r.Kind == "restore" {
+			detail = restoreFlags.Replace(detail)
+		}
+		details = append(details, trailingFlag.ReplaceAllString(detail, ""))
+	}
+	return details
+}
