@@ -10060,6 +10060,7 @@ components:
         lookup_version: { type: integer, minimum: 1, description: The replaced version that still computes HMACs and convergent ciphertexts for requests that name no version. Absent if the active version does. }
         revision: { type: integer, minimum: 0, description: The revision to send when updating the context. }
         transit: { $ref: "#/components/schemas/TransitProperties" }
+        usability: { $ref: "#/components/schemas/Usability", description: Of the current version. }
         warnings:
           type: array
           items: { type: string }
@@ -10785,6 +10786,7 @@ components:
                   another application; both exist only in the HSM. Absent for a derived or destroyed key.
               certified: { type: boolean, description: "Whether the version signs after a rotation: it got a certificate while it was active or is an application's own key, and is not withdrawn." }
               certificates: { type: array, items: { $ref: "#/components/schemas/KeyCertificate" }, description: "The 16 most recently stored certificates, newest first." }
+              usability: { $ref: "#/components/schemas/Usability" }
         warnings:
           type: array
           items: { type: string }
@@ -10793,6 +10795,8 @@ components:
           type: integer
           minimum: 1
           description: The key age in days that triggers rotation. Absent if the key does not rotate automatically.
+        minimum_version: { type: integer, format: uint32, minimum: 1, description: Key versions below this number cannot be used. }
+        usability: { $ref: "#/components/schemas/Usability", description: Of the current version. }
     KeysResponse:
       type: object
       additionalProperties: false
@@ -11286,6 +11290,7 @@ components:
             the uses of an exported public key or a client-side key.
           x-extensible-enum: [recorded, none-recorded, not-tracked]
         last_used_at: { type: string, format: date-time }
+        usability: { $ref: "#/components/schemas/Usability", description: Present for the kinds context and key. }
         ciphertext_format: { type: string, x-extensible-enum: [transit], description: Absent for the native formats. }
         key_commitment:
           type: string
@@ -12334,6 +12339,7 @@ components:
         current_version: { type: integer, format: uint32, minimum: 0 }
         updated_at: { type: string, format: date-time }
         removed: { type: boolean, description: The whole secret is scheduled for destruction. }
+        current_state: { type: string, x-extensible-enum: [active, deleted, pending-destruction, destroyed], description: The state of the current version. Only users see it. }
         imported: { type: boolean, description: "An import created the secret. Only users see this and the following fields, which only such a secret has." }
         source: { type: string, description: "The server and mount that the import recorded, if any." }
         source_name: { type: string, description: The name in that mount. }
@@ -13677,6 +13683,7 @@ components:
         lookup_version: { type: integer, minimum: 1, description: The replaced version that still computes HMACs and convergent ciphertexts for requests that name no version. Absent if the active version does. }
         revision: { type: integer, minimum: 0, description: The revision to send when updating the context. }
         transit: { $ref: "#/components/schemas/TransitProperties" }
+        usability: { $ref: "#/components/schemas/Usability", description: Of the current version. }
         warnings:
           type: array
           items: { type: string }
@@ -13705,6 +13712,7 @@ components:
               state: { type: string }
               algorithm: { type: string }
               created_at: { type: string, format: date-time }
+              usability: { $ref: "#/components/schemas/Usability" }
         grants:
           type: integer
           minimum: 0
@@ -13957,6 +13965,21 @@ components:
         warnings: { type: array, items: { type: string } }
 
     # ---- schemas: the life of key versions ----
+    Usability:
+      type: object
+      description: Whether requests to the responding node can use a key version. Grants and policies apply in addition.
+      additionalProperties: false
+      required: [protect, process]
+      properties:
+        protect: { type: boolean, description: "Whether it can protect new data, as by encrypting or signing. A replaced version does so only for requests that select it." }
+        process: { type: boolean, description: "Whether it can process existing data, as by decrypting or verifying." }
+        cause:
+          type: string
+          description: The cause of the widest restriction. Absent if there is none.
+          x-extensible-enum:
+            [destroyed, pending-destruction, pre-activation, suspended, compromised, context-disabled, key-disabled, below-minimum,
+             fips-mode, deactivated, replaced, withdrawn, current-version-stopped, below-encryption-minimum, format-forbidden]
+        reason: { type: string, description: The cause as text for display. }
     VersionRecord:
       type: object
       additionalProperties: false
@@ -13993,6 +14016,7 @@ components:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
         certified: { type: boolean, description: "Whether the version signs after a rotation: it got a certificate while it was active or is an application's own key, and is not withdrawn." }
+        usability: { $ref: "#/components/schemas/Usability" }
     DestroyResponse:
       type: object
       additionalProperties: false
@@ -14029,6 +14053,7 @@ components:
           type: boolean
           description: Whether destruction makes the key unrecoverable, even with the master key.
         certified: { type: boolean, description: "Whether the version signs after a rotation: it got a certificate while it was active or is an application's own key, and is not withdrawn." }
+        usability: { $ref: "#/components/schemas/Usability" }
         warnings: { $ref: "#/components/schemas/Warnings" }
     VersionsResponse:
       type: object

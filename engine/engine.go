@@ -144,7 +144,7 @@ func (e *Engine) addKeyManagement(base *usecase.Base, c *Config, fips *fipsgate.
 	})
 	e.KeyVersions = keyversions.New(base, keyversions.Deps{
 		Keyring: e.keyring, NamedKeys: e.NamedKeys, MinDestroyWait: max(0, c.DestroyMinimum.Milliseconds()),
-		Audit: e.Audit, Erasures: e.erasures,
+		Audit: e.Audit, Erasures: e.erasures, FIPS: fips,
 	})
 	e.Imports = keyimport.New(base, keyimport.Deps{
 		FIPS: fips, Keyring: e.keyring, HSM: e.hsm, KeyVersions: e.KeyVersions, NamedKeys: e.NamedKeys,

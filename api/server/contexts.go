@@ -52,6 +52,7 @@ func wireContext(info contexts.ContextInfo) wire.Context {
 	}
 	if v := info.Version; v != nil {
 		out.KeyID, out.Version = v.ID, v.Number
+		out.Usability = wireUsability(info.Usability)
 	}
 	return out
 }
@@ -195,7 +196,7 @@ func (x *exchange) respondContext(detail *contexts.ContextDetail, err error) err
 	for _, v := range detail.Versions {
 		out.Versions = append(out.Versions, wire.ContextVersion{
 			KeyID: v.ID, Version: v.Number, State: v.State.String(), Algorithm: string(v.Algorithm),
-			CreatedAt: formatUnixMilli(v.CreatedAt),
+			CreatedAt: formatUnixMilli(v.CreatedAt), Usability: wireUsability(detail.UsabilityOf[v.ID]),
 		})
 	}
 	if detail.Grants >= 0 {

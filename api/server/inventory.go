@@ -35,6 +35,9 @@ func wireInventoryKey(k *inventory.Key, module algs.Module) wire.InventoryKey {
 	if k.Origin == inventory.External {
 		out.Protection = inventory.External
 	}
+	if k.Usability != nil {
+		out.Usability = wireUsability(*k.Usability)
+	}
 	if k.TransitFormat {
 		out.CiphertextFormat, out.KeyCommitment = "transit", "no"
 	}

@@ -79,12 +79,14 @@ func wireKey(info namedkeys.KeyInfo) wire.Key {
 		CreatedAt: formatUnixMilli(o.CreatedAt), FIPS: keyFIPS(o),
 		Versions: make([]wire.KeyVersion, 0, len(info.Versions)), Warnings: info.Warnings,
 		RotationDays: int(o.RotationDays), CreatedBy: o.CreatedBy, DisabledByManifest: o.DisabledByManifest,
+		MinimumVersion: o.MinimumVersion, Usability: wireUsability(info.UsabilityOf[o.ActiveKey]),
 	}
 	for _, v := range info.Versions {
 		out.Versions = append(out.Versions, wire.KeyVersion{
 			KeyID: v.ID, Version: v.Number, State: v.State.String(), Imported: v.Imported || o.Adopted,
 			CreatedAt: formatUnixMilli(v.CreatedAt), PublicKey: v.Public, Storage: v.Storage(), Adopted: wireAdopted(v),
 			Certified: o.CountsAsCertified(v, info.Versions), Certificates: wireKeyCertificates(info.Certificates[v.ID]),
+			Usability: wireUsability(info.UsabilityOf[v.ID]),
 		})
 	}
 

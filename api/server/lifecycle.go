@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/keyversions"
 	"cryptoserve/engine/usecase"
 )
@@ -144,6 +145,10 @@ func wireVersion(info keyversions.VersionInfo) wire.Version {
 		Processed: u.Processed, LastProtectedAt: formatOptionalTime(u.LastProtect),
 		LastProcessedAt: formatOptionalTime(u.LastProcess), Shreddable: info.Shreddable, Storage: info.Record.Storage(),
 		Certified: info.Certified, DestroyDelay: info.Erasure.Delays.String(), Warning: info.Warning,
-		DestroyForced: info.Erasure.Forced,
+		DestroyForced: info.Erasure.Forced, Usability: wireUsability(info.Usability),
 	}
+}
+
+func wireUsability(u keys.Usability) *wire.Usability {
+	return &wire.Usability{Protect: u.Protect, Process: u.Process, Cause: string(u.Obstacle), Reason: keys.ObstacleReasons[u.Obstacle]}
 }

@@ -100,12 +100,29 @@ func (s *Server) listSecrets(x *exchange) error {
 		return s.config.Engine.Secrets.ListSecrets(ctx, c, x.params.ByName("store"), dir, r)
 	}
 	return respondPage(x, &p, "secrets", list, func(e secrets.Entry) wire.SecretEntry {
-		return wire.SecretEntry{
+		entry := wire.SecretEntry{
 			Path: dir + e.Name, CurrentVersion: e.Current, UpdatedAt: formatOptionalTime(e.UpdatedAt), Removed: e.Removed,
 			Imported: e.Copy.Imported, Source: e.Copy.Source.Mount, SourceName: e.Copy.Source.Name,
 			WrittenHere: e.Copy.WrittenHere, Deleted: e.Copy.Unreadable,
 		}
+		if e.CurrentVersion != nil {
+			entry.CurrentState = secretVersionState(*e.CurrentVersion)
+		}
+		return entry
 	})
+}
+
+func secretVersionState(v secrets.Version) string {
+	switch {
+	case v.DestroyAt != 0:
+		return "pending-destruction"
+	case v.Destroyed:
+		return "destroyed"
+	case v.DeletedAt != 0:
+		return "deleted"
+	default:
+		return "active"
+	}
 }
 
 // secretRef returns the secret with the given path in the store that the URL names.
@@ -200,19 +217,9 @@ func wireSecretMetadata(m secrets.Metadata) wire.SecretMetadata {
 		out.Labels = append(out.Labels, wire.SecretLabel{Name: name, Value: m.Labels[name]})
 	}
 	for v := range m.Versions {
-		state := "active"
-		switch {
-		case v.DestroyAt != 0:
-			state = "pending-destruction"
-		case v.Destroyed:
-			state = "destroyed"
-		case v.DeletedAt != 0:
-			state = "deleted"
-		}
-
 		erasure := m.ErasureOf(v)
 		out.Versions = append(out.Versions, wire.SecretVersion{
-			Version: v.Number, State: state, Bytes: v.Size, CreatedBy: v.CreatedBy,
+			Version: v.Number, State: secretVersionState(v), Bytes: v.Size, CreatedBy: v.CreatedBy,
 			CreatedAt: formatOptionalTime(v.CreatedAt), DeletedAt: formatOptionalTime(v.DeletedAt),
 			DestroyAt: formatOptionalTime(erasure.At), DestroyDelay: erasure.Delays.String(), DestroyForced: erasure.Forced,
 			ExpiresAt: formatOptionalTime(v.ExpiresAt), Pruned: v.Pruned,

@@ -144,7 +144,7 @@ fields:
   BatchMACResponse: {version: uint32}
   MACResponse: {version: uint32}
   KDFCost: {memory_kib: name=MemoryKiB}
-  Key: {rotation_days: omitzero, deleted: omitzero}
+  Key: {rotation_days: omitzero, minimum_version: omitzero, deleted: omitzero}
   KeyVersion: {version: uint32, certified: omitzero}
   SignRequest: {version: omitzero}
   SigningGrant: {max_keys: omitzero}

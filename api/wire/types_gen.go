@@ -96,6 +96,8 @@ type Context struct {
 	// The revision to send when updating the context.
 	Revision uint32             `json:"revision"`
 	Transit  *TransitProperties `json:"transit,omitempty"`
+	// Of the current version.
+	Usability *Usability `json:"usability,omitempty"`
 	// Warnings about the change just made, about an algorithm that does not meet the classification's requirements, or
 	// about a key version that the node's FIPS mode blocks.
 	Warnings []string `json:"warnings,omitempty"`
@@ -210,6 +212,23 @@ type TransitProperties struct {
 	Source string `json:"source,omitempty"`
 	// The name in that mount.
 	SourceName string `json:"source_name,omitempty"`
+}
+
+// Usability is used in Context.Usability.
+//
+// Whether requests to the responding node can use a key version. Grants and policies apply in addition.
+type Usability struct {
+	// Whether it can protect new data, as by encrypting or signing. A replaced version does so only for requests that
+	// select it.
+	Protect bool `json:"protect"`
+	// Whether it can process existing data, as by decrypting or verifying.
+	Process bool `json:"process"`
+	// The cause of the widest restriction. Absent if there is none. One of: destroyed, pending-destruction,
+	// pre-activation, suspended, compromised, context-disabled, key-disabled, below-minimum, fips-mode, deactivated,
+	// replaced, withdrawn, current-version-stopped, below-encryption-minimum, format-forbidden.
+	Cause string `json:"cause,omitempty"`
+	// The cause as text for display.
+	Reason string `json:"reason,omitempty"`
 }
 
 // CreateContextRequest is the request body of POST /api/v1/contexts.
@@ -839,6 +858,10 @@ type Key struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// The key age in days that triggers rotation. Absent if the key does not rotate automatically.
 	RotationDays int `json:"rotation_days,omitzero"`
+	// Key versions below this number cannot be used.
+	MinimumVersion uint32 `json:"minimum_version,omitzero"`
+	// Of the current version.
+	Usability *Usability `json:"usability,omitempty"`
 }
 
 // KeyFIPS is used in Key.FIPS.
@@ -878,6 +901,7 @@ type KeyVersion struct {
 	Certified bool `json:"certified,omitzero"`
 	// The 16 most recently stored certificates, newest first.
 	Certificates []KeyCertificate `json:"certificates,omitempty"`
+	Usability    *Usability       `json:"usability,omitempty"`
 }
 
 // AdoptedKey is used in KeyVersion.Adopted.
@@ -1386,6 +1410,8 @@ type InventoryKey struct {
 	Usage string `json:"usage"`
 	// An RFC 3339 time.
 	LastUsedAt string `json:"last_used_at,omitempty"`
+	// Present for the kinds context and key.
+	Usability *Usability `json:"usability,omitempty"`
 	// Absent for the native formats. One of: transit.
 	CiphertextFormat string `json:"ciphertext_format,omitempty"`
 	// The value no means that a ciphertext can be crafted to decrypt under two keys. Present with ciphertext_format.
@@ -2360,6 +2386,8 @@ type SecretEntry struct {
 	UpdatedAt string `json:"updated_at,omitempty"`
 	// The whole secret is scheduled for destruction.
 	Removed bool `json:"removed,omitzero"`
+	// The state of the current version. Only users see it. One of: active, deleted, pending-destruction, destroyed.
+	CurrentState string `json:"current_state,omitempty"`
 	// An import created the secret. Only users see this and the following fields, which only such a secret has.
 	Imported bool `json:"imported,omitzero"`
 	// The server and mount that the import recorded, if any.
@@ -3710,7 +3738,8 @@ type ContextVersion struct {
 	State     string `json:"state"`
 	Algorithm string `json:"algorithm"`
 	// An RFC 3339 time.
-	CreatedAt string `json:"created_at"`
+	CreatedAt string     `json:"created_at"`
+	Usability *Usability `json:"usability,omitempty"`
 }
 
 // ChangeContextRequest is the request body of PUT /api/v1/contexts/{context}.
@@ -3973,7 +4002,8 @@ type Version struct {
 	Shreddable bool `json:"shreddable"`
 	// Whether the version signs after a rotation: it got a certificate while it was active or is an application's own
 	// key, and is not withdrawn.
-	Certified bool `json:"certified,omitzero"`
+	Certified bool       `json:"certified,omitzero"`
+	Usability *Usability `json:"usability,omitempty"`
 }
 
 // DestroyResponse is the response of POST /api/v1/key-versions/{version}/destroy.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"cryptoserve/engine/crypto/algs"
+	"cryptoserve/engine/internal/keyref"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
@@ -54,7 +55,9 @@ type Key struct {
 	State      keys.State
 	// Protects and Processes report whether the key's state and settings allow its use on new and on existing data.
 	Protects, Processes bool
-	CreatedAt           int64 // Unix milliseconds, or 0
+	// Usability also considers the FIPS policy. It is set for the versions of contexts and named keys.
+	Usability *keys.Usability
+	CreatedAt int64 // Unix milliseconds, or 0
 	// Tracked reports whether nodes record uses of the key. LastUse is the latest recorded use, or 0. That does not
 	// prove that the key was never used; see keys.Usage.
 	Tracked bool
@@ -78,6 +81,8 @@ type Tenant struct {
 	UsageOf func(keyID string) keys.Usage
 	// Now, in Unix milliseconds, determines the states of KMIP keys.
 	Now int64
+	// FIPS is the policy that Key.Usability reflects.
+	FIPS algs.Policy
 }
 
 // Keys lists the tenant's keys in the order of their cursors, starting after the given cursor. It omits destroyed keys.
@@ -116,7 +121,7 @@ func ValidCursor(text string) bool {
 func (t Tenant) contextKeys(from entity.Span) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
 		for c := range t.ContextsIn(from) {
-			of := owner{KindContext, c.Name, keys.Host, c.ActiveKey, c.MinimumVersion, c.Status == entity.Enabled}
+			of := owner{KindContext, c.Name, keys.Host, c.ActiveKey, c.MinimumVersion, c.Status == entity.Enabled, keyref.TransitKey{Context: c}}
 			if !t.versions(&of, t.VersionsBelow(c.Name, "", 0), yield) {
 				return
 			}
@@ -127,7 +132,9 @@ func (t Tenant) contextKeys(from entity.Span) usecase.List[Key] {
 func (t Tenant) namedKeys(from entity.Span) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
 		for o := range t.NamedKeysIn(from) {
-			of := owner{KindKey, o.Name, o.Protection, o.ActiveKey, o.MinimumVersion, !o.Disabled && t.enabled(o.Context)}
+			key := keyref.TransitKey{Context: t.Context(o.Context), NamedKey: o}
+			enabled := !o.Disabled && key.Context != nil && key.Context.Status == entity.Enabled
+			of := owner{KindKey, o.Name, o.Protection, o.ActiveKey, o.MinimumVersion, enabled, key}
 			if !t.versions(&of, t.VersionsBelow(o.Context, o.Name, 0), yield) {
 				return
 			}
@@ -147,6 +154,7 @@ type owner struct {
 	active     string
 	minimum    uint32
 	enabled    bool
+	key        keyref.TransitKey
 }
 
 func (t Tenant) versions(of *owner, newestFirst iter.Seq[*keys.Version], yield func(string, Key) bool) bool {
@@ -164,7 +172,7 @@ func (t Tenant) versions(of *owner, newestFirst iter.Seq[*keys.Version], yield f
 			Protection: of.protection, Origin: origin(v), State: stateOf(v.State, of.enabled), CreatedAt: v.CreatedAt,
 			Protects:  usable && v.ID == of.active && v.Allows(keys.Protect, false),
 			Processes: usable && v.Allows(keys.Process, true), Tracked: true, LastUse: t.lastUse(v.ID),
-			TransitFormat: v.TransitFormat,
+			TransitFormat: v.TransitFormat, Usability: new(of.key.Usability(t.TenantView, t.FIPS, v)),
 		}
 		if !yield(fmt.Sprintf("%s%s%010d", of.name, cursorSeparator, ^v.Number), k) {
 			return false

@@ -67,6 +67,14 @@ func ProtectedBy(row algs.Row, protection keys.Protection) algs.Row {
 	return row
 }
 
+// UsedAs is like ProtectedBy for one use of the key. Signatures are verified on the host.
+func UsedAs(row algs.Row, protection keys.Protection, use algs.Use) algs.Row {
+	if row.Class == algs.ClassSignature && use == algs.Process {
+		return row
+	}
+	return ProtectedBy(row, protection)
+}
+
 // Warnings returns the FIPS warning for an allowed algorithm, if any.
 func (g *Gate) Warnings(row algs.Row) []string {
 	if w := g.Policy.Warning(row); w != "" {

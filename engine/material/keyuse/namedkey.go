@@ -105,9 +105,7 @@ func (s *Service) KeyAlgorithm(o *keys.NamedKey, name algs.Name, use algs.Use) (
 	if !ok {
 		return row, fault.New(fault.AlgorithmDisallowed, "engine.key", "this node does not support the key's algorithm")
 	}
-	if row.Class != algs.ClassSignature || use != algs.Process { // signatures are verified on the host
-		row = fipsgate.ProtectedBy(row, o.Protection)
-	}
+	row = fipsgate.UsedAs(row, o.Protection, use)
 	return row, s.fips.Check(row, use)
 }
 

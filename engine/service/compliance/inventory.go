@@ -51,5 +51,6 @@ func (s *Service) tenantInventory(view usecase.View, id string) inventory.Tenant
 	tenant := view.Tenant(id)
 	return inventory.Tenant{
 		TenantView: tenant, UsageOf: func(key string) keys.Usage { return s.keyring.Usage(tenant, key) }, Now: s.now().UnixMilli(),
+		FIPS: s.fips.Policy,
 	}
 }

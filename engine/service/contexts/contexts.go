@@ -25,10 +25,16 @@ type ContextInfo struct {
 	Blocked string
 	// LookupVersion is the number of the replaced version that still serves lookups, or 0.
 	LookupVersion uint32
+	// Usability is that of Version.
+	Usability keys.Usability
 }
 
 func (s *Service) contextInfo(tenant usecase.TenantView, c *entity.Context) ContextInfo {
 	info := ContextInfo{Record: c, Version: tenant.Version(c.ActiveKey), Blocked: s.blocked(c)}
+	if info.Version != nil {
+		info.Usability = keyref.TransitKey{Context: c}.Usability(tenant, s.fips.Policy, info.Version)
+	}
+
 	if c.LookupKey == "" {
 		return info
 	}

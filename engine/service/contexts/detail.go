@@ -25,6 +25,8 @@ type ContextDetail struct {
 	// Recommended is Derived.Algorithm or its approved alternative. It is empty if Derived is nil.
 	Recommended algs.Name
 	Versions    []*keys.Version
+	// UsabilityOf holds the usability of each version, by ID.
+	UsabilityOf map[string]keys.Usability
 	// Grants is the number of applications that have a grant for this context. It is -1 if the caller is an application
 	// rather than a user.
 	Grants   int
@@ -68,6 +70,7 @@ func (s *Service) contextDetail(subject *rbac.Subject, info ContextInfo) Context
 		ContextInfo: info, Derived: resolveLayers(info.Record), Versions: tenant.ContextVersions(info.Record.Name),
 		Grants: -1,
 	}
+	out.UsabilityOf = keyref.TransitKey{Context: info.Record}.UsabilityByID(tenant, s.fips.Policy, out.Versions)
 	out.ReplacedKeysLifetime = entity.ReplacedKeysLifetime(tenant, out.Versions, s.base.Clock().Earliest())
 	out.Warnings = append(ContextAdvice(info.Record), s.unreadableWarnings(info.Record, out.Versions)...)
 	if out.Derived != nil {
@@ -139,7 +142,7 @@ func (s *Service) ChangeContext(ctx context.Context, c *usecase.Call, name strin
 		if err := c.Replacing(before, &next); err != nil {
 			return nil, err
 		}
-		if err := s.checkContext(&next); err != nil {
+		if err := s.checkContext(&next, before); err != nil {
 			return nil, err
 		}
 		r.KeyID, r.Algorithm = next.ActiveKey, string(next.Algorithm)

@@ -51,3 +51,23 @@ func TestContextShowsWhatFIPSModeBlocks(t *testing.T) {
 	expect(w.Engine, false, approved, 0)
 	expect(strict, false, approved, 1) // the first version is still blocked
 }
+
+func TestBlockedContextCanBeEdited(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t)
+	spec := contexts.ContextSpec{Name: "records", Algorithm: algs.ChaCha20Poly1305, Allowed: []algs.Name{algs.ChaCha20Poly1305}}
+	w.NewContext(w.Tenant, spec)
+	strict, err := engine.New(engine.Config{HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, FIPS: algs.Enabled})
+	w.Check(err)
+	defer strict.Close()
+
+	change := contexts.ContextChange{ContextSpec: spec}
+	change.Format = 3
+	if _, err := strict.Contexts.ChangeContext(t.Context(), w.Owner(), "records", change); err == nil {
+		t.Error("a key version was created with a blocked algorithm")
+	}
+
+	change.Format, change.Description = 0, "edited"
+	_, err = strict.Contexts.ChangeContext(t.Context(), w.Owner(), "records", change)
+	w.Check(err)
+}

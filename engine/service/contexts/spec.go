@@ -3,6 +3,7 @@ package contexts
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/crypto/algs"
@@ -63,7 +64,7 @@ func (s *Service) CreateContext(ctx context.Context, c *usecase.Call, spec Conte
 		if err := s.applyContextSpec(record, &spec); err != nil {
 			return nil, err
 		}
-		if err := s.checkContext(record); err != nil {
+		if err := s.checkContext(record, &entity.Context{}); err != nil {
 			return nil, err
 		}
 
@@ -186,8 +187,8 @@ func checkLayers(l *classify.Layers) error {
 }
 
 // checkContext validates a context record. It also checks that the default algorithm satisfies the context's algorithm
-// policy, and that the FIPS mode permits the default algorithm and every allowed algorithm.
-func (s *Service) checkContext(record *entity.Context) error {
+// policy, and that the FIPS mode permits the algorithm of a new key version and every newly allowed algorithm.
+func (s *Service) checkContext(record, before *entity.Context) error {
 	if err := record.Validate(); err != nil {
 		return fault.New(fault.Malformed, "engine.context", err.Error())
 	}
@@ -195,7 +196,8 @@ func (s *Service) checkContext(record *entity.Context) error {
 		return err
 	}
 	own, _ := algs.Lookup(record.Algorithm)
-	if err := s.fips.Check(own, algs.Protect); err != nil {
+	createsVersion := record.Algorithm != before.Algorithm || record.Format != before.Format
+	if err := s.fips.Check(own, algs.Protect); err != nil && createsVersion {
 		return err
 	}
 	if _, allowed := rbac.CheckAlgorithm(record, own); !allowed {
@@ -204,7 +206,7 @@ func (s *Service) checkContext(record *entity.Context) error {
 	}
 	for _, name := range record.Allowed {
 		row, _ := algs.Lookup(name)
-		if err := s.fips.Check(row, algs.Protect); err != nil {
+		if err := s.fips.Check(row, algs.Protect); err != nil && !slices.Contains(before.Allowed, name) {
 			return err
 		}
 	}

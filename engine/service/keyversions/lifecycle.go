@@ -21,6 +21,8 @@ type VersionInfo struct {
 	// Active reports whether this is the active version of its context or named key. Even if it is, the version's
 	// lifecycle state may prevent it from protecting new data.
 	Active bool
+	// Usability says whether requests can use the version.
+	Usability keys.Usability
 	// Shreddable reports whether destroying the version makes its key unrecoverable, even with the master key.
 	Shreddable bool
 	// Certified reports whether the version signs after a rotation, or would if its destruction were canceled.
@@ -38,13 +40,16 @@ var errNoVersion = fault.New(fault.NotFound, "engine.lifecycle", "key version no
 
 func (s *Service) versionInfo(tenant usecase.TenantView, v *keys.Version) VersionInfo {
 	info := VersionInfo{Record: s.namedKeys.Displayed(v), Shreddable: true, Usage: s.keyring.Usage(tenant, v.ID)}
+	key := keyref.OwnerOf(tenant, v)
+	info.Usability = key.Usability(tenant, s.fips.Policy, v)
+
 	if v.KeyName != "" {
-		o := tenant.NamedKey(v.KeyName)
+		o := key.NamedKey
 		info.Active, info.Shreddable = o != nil && o.ActiveKey == v.ID, !v.Adopted()
 		info.Certified = v.CertifiedIn(tenant) || v.MayResumeSigning()
 		return info
 	}
-	if c := tenant.Context(v.Context); c != nil {
+	if c := key.Context; c != nil {
 		// A restore can add a deterministic version to a salted context.
 		info.Shreddable = c.Derivation != entity.Deterministic && !v.Deterministic()
 		info.Active = c.ActiveKey == v.ID

@@ -5,6 +5,7 @@ package keyversions
 import (
 	"time"
 
+	"cryptoserve/engine/internal/fipsgate"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/erasure"
@@ -22,6 +23,7 @@ type Keyring interface {
 type Deps struct {
 	Audit     *auditquery.Service
 	Erasures  *erasure.Service
+	FIPS      *fipsgate.Gate
 	Keyring   Keyring
 	NamedKeys *namedkeys.Service
 	// MinDestroyWait is the minimum waiting period before a destruction, in milliseconds. It may be 0.
@@ -35,6 +37,7 @@ type Service struct {
 	now            func() time.Time
 	audit          *auditquery.Service
 	erasures       *erasure.Service
+	fips           *fipsgate.Gate
 	keyring        Keyring
 	namedKeys      *namedkeys.Service
 	minDestroyWait int64
@@ -44,7 +47,7 @@ type Service struct {
 func New(base *usecase.Base, d Deps) *Service {
 	s := &Service{
 		base: base, store: base.Store, now: base.Now, keyring: d.Keyring, namedKeys: d.NamedKeys,
-		minDestroyWait: d.MinDestroyWait, audit: d.Audit, erasures: d.Erasures,
+		minDestroyWait: d.MinDestroyWait, audit: d.Audit, erasures: d.Erasures, fips: d.FIPS,
 	}
 	s.guardVersions()
 	return s

@@ -32,6 +32,8 @@ type KeySpec struct {
 type KeyInfo struct {
 	Record   *keys.NamedKey
 	Versions []*keys.Version
+	// UsabilityOf holds the usability of each version, by ID.
+	UsabilityOf map[string]keys.Usability
 	// Certificates holds the newest stored certificates of each version that has any, by version ID.
 	Certificates map[string][]*keys.Certificate
 	// Warnings are about a version that the operation created, and about versions that stop signing.
@@ -80,6 +82,8 @@ func (s *Service) AddKey(
 	if err != nil {
 		return KeyInfo{}, err
 	}
+
+	info.UsabilityOf = s.usabilityOf(s.store.View().Tenant(c.Subject.Tenant), info.Versions)
 	return info, nil
 }
 
@@ -267,8 +271,17 @@ func (s *Service) Info(tenant usecase.TenantView, name string) KeyInfo {
 		}
 	}
 
+	info.UsabilityOf = s.usabilityOf(tenant, info.Versions)
 	info.Warnings = signingWarnings(tenant, info.Record, info.Versions)
 	return info
+}
+
+// usabilityOf returns the usability of versions of one key, by ID.
+func (s *Service) usabilityOf(tenant usecase.TenantView, versions []*keys.Version) map[string]keys.Usability {
+	if len(versions) == 0 {
+		return nil
+	}
+	return keyref.OwnerOf(tenant, versions[0]).UsabilityByID(tenant, s.fips.Policy, versions)
 }
 
 // Displayed returns a version as callers see it. A key that was migrated to an HSM that cannot wrap keys has been in

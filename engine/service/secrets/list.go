@@ -18,7 +18,9 @@ type Entry struct {
 	UpdatedAt int64
 	Removed   bool
 	Deleted   bool // the current version is soft-deleted or has expired
-	Copy      Copy
+	// CurrentVersion is set only for a user, and only if the secret has a version.
+	CurrentVersion *Version
+	Copy           Copy
 }
 
 // Copy describes an imported secret to a user. It is zero for an application, and for any other secret.
@@ -79,7 +81,11 @@ func (s *Service) entries(a access, c *usecase.Call, dir Ref, r usecase.Range, r
 					break
 				}
 				e := Entry{Name: name, Current: record.Current(), UpdatedAt: record.UpdatedAt, Removed: record.Removed}
-				e.Deleted = s.versionOf(e.Current, a.SecretVersion(dir.Store, record.Path, e.Current)).DeletedAt != 0
+				current := s.versionOf(e.Current, a.SecretVersion(dir.Store, record.Path, e.Current))
+				e.Deleted = current.DeletedAt != 0
+				if a.app == nil && e.Current != 0 {
+					e.CurrentVersion = &current
+				}
 				e.Copy = s.copyOf(a, record)
 				if !yield(name, e) {
 					return

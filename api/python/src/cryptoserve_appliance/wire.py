@@ -71,6 +71,7 @@ class Context(TypedDict):
     lookup_version: NotRequired[int]
     revision: int
     transit: NotRequired[TransitProperties]
+    usability: NotRequired[Usability]
     warnings: NotRequired[list[str]]
     blocked: NotRequired[str]
 
@@ -517,6 +518,7 @@ class KeyVersions(TypedDict):
     storage: NotRequired[str]
     certified: NotRequired[bool]
     certificates: NotRequired[list[KeyCertificate]]
+    usability: NotRequired[Usability]
 
 
 class Key(TypedDict):
@@ -537,6 +539,8 @@ class Key(TypedDict):
     versions: list[KeyVersions]
     warnings: NotRequired[list[str]]
     rotation_days: NotRequired[int]
+    minimum_version: NotRequired[int]
+    usability: NotRequired[Usability]
 
 
 class KeysResponse(TypedDict):
@@ -828,6 +832,7 @@ InventoryKey = TypedDict(
         "created_at": "NotRequired[str]",
         "usage": "str",
         "last_used_at": "NotRequired[str]",
+        "usability": "NotRequired[Usability]",
         "ciphertext_format": "NotRequired[str]",
         "key_commitment": "NotRequired[str]",
     },
@@ -1418,6 +1423,7 @@ class SecretEntry(TypedDict):
     current_version: NotRequired[int]
     updated_at: NotRequired[str]
     removed: NotRequired[bool]
+    current_state: NotRequired[str]
     imported: NotRequired[bool]
     source: NotRequired[str]
     source_name: NotRequired[str]
@@ -2285,6 +2291,7 @@ class ContextDetailVersions(TypedDict):
     state: str
     algorithm: str
     created_at: str
+    usability: NotRequired[Usability]
 
 
 class ContextDetail(TypedDict):
@@ -2309,6 +2316,7 @@ class ContextDetail(TypedDict):
     lookup_version: NotRequired[int]
     revision: int
     transit: NotRequired[TransitProperties]
+    usability: NotRequired[Usability]
     warnings: NotRequired[list[str]]
     blocked: NotRequired[str]
     derived: NotRequired[Derived]
@@ -2459,6 +2467,13 @@ class PolicyTestResponse(TypedDict):
     warnings: list[str]
 
 
+class Usability(TypedDict):
+    protect: bool
+    process: bool
+    cause: NotRequired[str]
+    reason: NotRequired[str]
+
+
 class VersionRecord(TypedDict):
     key_id: str
     version: int
@@ -2483,6 +2498,7 @@ class VersionRecord(TypedDict):
     warning: NotRequired[str]
     shreddable: bool
     certified: NotRequired[bool]
+    usability: NotRequired[Usability]
 
 
 class DestroyResponse(TypedDict):
@@ -2509,6 +2525,7 @@ class DestroyResponse(TypedDict):
     warning: NotRequired[str]
     shreddable: bool
     certified: NotRequired[bool]
+    usability: NotRequired[Usability]
     warnings: list[str]
 
 
