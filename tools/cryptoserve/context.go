@@ -18,12 +18,12 @@ func (a *app) contextCommand() *cobra.Command {
 		configureList(a, &cobra.Command{
 			Use: "list", Short: "List contexts", Long: `List the contexts that you have access to, sorted by name.`,
 			Example: "  cryptoserve context list --output json",
-		}, true, (*client.Client).AllContexts, []any{"NAME", "ALGORITHM", "FORMAT", "STATUS", "VERSION", "KEY ID", "DESCRIPTION"}, func(c wire.Context) []any {
+		}, true, (*client.Client).AllContexts, []any{"NAME", "ALGORITHM", "FORMAT", "STATUS", "VERSION", "KEY ID", "DESCRIPTION", "USE"}, func(c wire.Context) []any {
 			status := contextStatus(&c)
 			if c.Transit != nil && c.Transit.Deleted {
 				status += " (key deleted)"
 			}
-			return []any{c.Name, c.Algorithm, formatName(c.Format), status, c.Version, c.KeyID, c.Description}
+			return []any{c.Name, c.Algorithm, formatName(c.Format), status, c.Version, c.KeyID, c.Description, c.Usability.Summary()}
 		}),
 		a.contextRotateCommand(),
 		{
@@ -95,6 +95,10 @@ func contextView(c wire.ContextDetail) table {
 		{"status", contextStatus(&c.Context)}, {"enforcement", c.AlgorithmPolicy.Enforcement}, {"key id", c.KeyID}, {"rotation days", c.RotationDays},
 		{"self-service", c.SelfService}, {"consistency", c.Consistency}, {"client key seconds", c.ClientKeySeconds}, {"revision", c.Revision},
 	}
+	view = append(view, table{{"rotate after", c.RotateAfter}, {"minimum version", c.MinimumVersion}}...)
+	if c.Usability != nil {
+		view = append(view, []any{"use", c.Usability.Summary()})
+	}
 	if c.LookupVersion != 0 {
 		view = append(view, []any{"lookup version", c.LookupVersion})
 	}
@@ -117,7 +121,8 @@ func contextView(c wire.ContextDetail) table {
 		view = append(view, []any{"applications", *c.Grants})
 	}
 	for _, v := range c.Versions {
-		view = append(view, []any{fmt.Sprintf("version %d", v.Version), []string{v.KeyID, v.State, v.Algorithm, v.CreatedAt}})
+		row := []string{v.KeyID, v.State, v.Algorithm, v.CreatedAt}
+		view = append(view, []any{fmt.Sprintf("version %d", v.Version), withUsability(row, v.Usability)})
 	}
 	if c.Derived != nil {
 		view = append(view, derivedView(c.Derived, c.RecommendedAlgorithm)...)
@@ -236,6 +241,7 @@ another mode. Without any of these flags, only --layers can add requirements.`,
 				return table{
 					{"name", c.Name}, {"description", c.Description}, {"algorithm", c.Algorithm}, {"format", c.Format}, {"derivation", c.Derivation},
 					{"status", c.Status}, {"enforcement", c.AlgorithmPolicy.Enforcement}, {"key id", c.KeyID},
+					{"use", c.Usability.Summary()},
 				}
 			})
 		},

@@ -55,7 +55,7 @@ the appliance's own keys; the operator role alone sees only those. The columns i
 }
 
 func inventoryView(list []wire.InventoryKey) table {
-	view := table{{"KIND", "NAME", "VERSION", "STATE", "ALGORITHM", "PROTECTION", "ORIGIN", "APPROVED", "VALIDATED", "QUANTUM-SAFE", "LAST USE"}}
+	view := table{{"KIND", "NAME", "VERSION", "STATE", "ALGORITHM", "PROTECTION", "ORIGIN", "APPROVED", "VALIDATED", "QUANTUM-SAFE", "LAST USE", "USE"}}
 	for i := range list {
 		k := &list[i]
 		name, version := k.Name, "-"
@@ -67,13 +67,17 @@ func inventoryView(list []wire.InventoryKey) table {
 		if k.Version > 0 {
 			version = fmt.Sprint(k.Version)
 		}
+		use := "-"
+		if k.Usability != nil {
+			use = k.Usability.Summary()
+		}
 		algorithm := cmp.Or(k.Algorithm, "per ciphertext")
 		if k.KeyCommitment == "no" {
 			algorithm += " (" + k.CiphertextFormat + " format, no key commitment)"
 		}
 		view = append(view, []any{
 			k.Kind, name, version, k.State, algorithm, k.Protection, k.Origin, k.ApprovedAlgorithm,
-			k.ValidatedModule, k.QuantumSafe, cmp.Or(k.LastUsedAt, strings.ReplaceAll(k.Usage, "-", " ")),
+			k.ValidatedModule, k.QuantumSafe, cmp.Or(k.LastUsedAt, strings.ReplaceAll(k.Usage, "-", " ")), use,
 		})
 	}
 	return view

@@ -22,7 +22,7 @@ func (a *app) keyCommand() *cobra.Command {
 					a.note("each context also has its own key, which 'cryptoserve context list' shows")
 				}
 			},
-		}, true, (*client.Client).AllKeys, []any{"NAME", "CONTEXT", "PURPOSE", "ALGORITHM", "PROTECTION", "STATUS", "VERSIONS", "DESCRIPTION"}, keyRow),
+		}, true, (*client.Client).AllKeys, []any{"NAME", "CONTEXT", "PURPOSE", "ALGORITHM", "PROTECTION", "STATUS", "VERSIONS", "DESCRIPTION", "USE"}, keyRow),
 		&cobra.Command{
 			Use: "show NAME", Short: "Show a key and its versions", Long: `Show a named key and its versions, newest first.`, Example: "  cryptoserve key show invoices",
 			RunE: printResultOfArg(a, func(c *client.Client, ctx context.Context, name string) (wire.Key, error) {
@@ -70,7 +70,8 @@ func (a *app) printNewVersion(k wire.Key, err error) error {
 	}
 	a.warn(k.Warnings)
 	for _, v := range k.Versions {
-		if v.Certified && v.KeyID != k.KeyID {
+		blocked := v.Usability != nil && !v.Usability.Protect
+		if v.Certified && v.KeyID != k.KeyID && !blocked {
 			a.note("version %d is certified and keeps signing for clients that select it; to stop that, an administrator "+
 				"can run 'cryptoserve key withdraw %s --reason TEXT'", v.Version, stripControlChars(v.KeyID))
 		}
@@ -83,7 +84,10 @@ func (a *app) printNewVersion(k wire.Key, err error) error {
 }
 
 func keyRow(k wire.Key) []any {
-	return []any{k.Name, k.Context, k.Purpose, k.Algorithm, k.Protection, namedKeyStatus(k), len(k.Versions), keyDescription(k)}
+	return []any{
+		k.Name, k.Context, k.Purpose, k.Algorithm, k.Protection, namedKeyStatus(k), len(k.Versions), keyDescription(k),
+		k.Usability.Summary(),
+	}
 }
 
 func namedKeyStatus(k wire.Key) string {
@@ -106,7 +110,12 @@ func keyView(k wire.Key) table {
 		{"name", k.Name}, {"context", k.Context}, {"description", keyDescription(k)}, {"purpose", k.Purpose}, {"algorithm", k.Algorithm},
 		{"protection", k.Protection}, {"status", namedKeyStatus(k)}, {"key id", k.KeyID}, {"created", k.CreatedAt},
 		{"approved algorithm", k.FIPS.ApprovedAlgorithm}, {"runs in", k.FIPS.RunsIn}, {"validated module", k.FIPS.ValidatedModule},
+		{"rotation days", k.RotationDays},
 	}
+	if k.Usability != nil { // an older server reports neither
+		view = append(view, table{{"minimum version", k.MinimumVersion}, {"use", k.Usability.Summary()}}...)
+	}
+
 	for _, v := range k.Versions {
 		origin := "generated"
 		if v.Imported {
@@ -122,7 +131,7 @@ func keyView(k wire.Key) table {
 		if v.Certified {
 			row = append(row, "certified")
 		}
-		view = append(view, []any{fmt.Sprintf("version %d", v.Version), row})
+		view = append(view, []any{fmt.Sprintf("version %d", v.Version), withUsability(row, v.Usability)})
 		view = append(view, adoptedRows(v.Adopted)...)
 		view = append(view, certificateRows(v.Certificates)...)
 	}

@@ -142,7 +142,7 @@ type labeledVersion struct {
 	KeyLabel string `json:"key_label,omitempty"`
 }
 
-// labeledVersionsView adds the label as the last column, because scripts read the others by position.
+// labeledVersionsView adds the label before the usability, because scripts read the columns by position.
 func labeledVersionsView(list []labeledVersion) table {
 	versions := make([]wire.Version, len(list))
 	for i := range list {
@@ -150,9 +150,10 @@ func labeledVersionsView(list []labeledVersion) table {
 	}
 
 	view := versionsView(versions)
-	view[0] = append(view[0], "KEY LABEL")
+	usabilityColumn := len(view[0]) - 1
+	view[0] = slices.Insert(view[0], usabilityColumn, "KEY LABEL")
 	for i := range list {
-		view[i+1] = append(view[i+1], cmp.Or(list[i].KeyLabel, "-"))
+		view[i+1] = slices.Insert(view[i+1], usabilityColumn, any(cmp.Or(list[i].KeyLabel, "-")))
 	}
 	return view
 }

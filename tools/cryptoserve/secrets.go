@@ -119,7 +119,7 @@ The name of a subdirectory ends with a slash.`,
 	}, false, func(c *client.Client, ctx context.Context, p *client.Page) iter.Seq2[wire.SecretEntry, error] {
 		p.Prefix = dir
 		return c.AllSecrets(ctx, store, p)
-	}, []any{"SECRET", "VERSION", "UPDATED"}, func(e wire.SecretEntry) []any {
+	}, []any{"SECRET", "VERSION", "UPDATED", "STATE"}, func(e wire.SecretEntry) []any {
 		var version any = e.CurrentVersion
 		switch {
 		case strings.HasSuffix(e.Path, "/"):
@@ -127,7 +127,7 @@ The name of a subdirectory ends with a slash.`,
 		case e.Removed:
 			version = "pending-destruction"
 		}
-		return []any{store + "/" + e.Path, version, e.UpdatedAt}
+		return []any{store + "/" + e.Path, version, e.UpdatedAt, e.CurrentState}
 	})
 }
 

@@ -195,7 +195,7 @@ func (a *app) keyUsageCommand() *cobra.Command {
 }
 
 func versionsView(list []wire.Version) table {
-	view := table{{"KEY ID", "VERSION", "KEY", "STATE", "PROTECTED", "PROCESSED", "LAST USED", "CREATED"}}
+	view := table{{"KEY ID", "VERSION", "KEY", "STATE", "PROTECTED", "PROCESSED", "LAST USED", "CREATED", "USE"}}
 	for _, v := range list {
 		state := v.State
 		if v.Certified {
@@ -206,10 +206,18 @@ func versionsView(list []wire.Version) table {
 		}
 		view = append(view, []any{
 			v.KeyID, v.Version, cmp.Or(v.Key, "-"), state, v.Protected, v.Processed,
-			cmp.Or(max(v.LastProtectedAt, v.LastProcessedAt), "never"), v.CreatedAt,
+			cmp.Or(max(v.LastProtectedAt, v.LastProcessedAt), "never"), v.CreatedAt, v.Usability.Summary(),
 		})
 	}
 	return view
+}
+
+// withUsability appends a version's usability to its description, if the server reports it.
+func withUsability(description []string, u *wire.Usability) []string {
+	if u == nil {
+		return description
+	}
+	return append(description, u.Summary())
 }
 
 func versionView(v wire.Version) table {
@@ -218,7 +226,7 @@ func versionView(v wire.Version) table {
 		{"algorithm", v.Algorithm}, {"created", v.CreatedAt}, {"deactivated", v.DeactivatedAt}, {"destroy at", v.DestroyAt},
 		{"destroyed", v.DestroyedAt}, {"reason", v.Reason}, {"protected", v.Protected}, {"processed", v.Processed},
 		{"last used", max(v.LastProtectedAt, v.LastProcessedAt)}, {"shreddable", v.Shreddable}, {"storage", v.Storage},
-		{"certified", v.Certified},
+		{"certified", v.Certified}, {"use", v.Usability.Summary()},
 	}.addIfSet("delayed because", v.DestroyDelay).addIfSet("forced", forcedNote(v.DestroyForced))
 }
 
