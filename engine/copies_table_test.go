@@ -36,7 +36,7 @@ var settingsTypes = map[string]settingsType{
 			"console.unchangedContext":             "Algorithm Format Force", // the server keeps the first two
 			"cryptoserve.app.contextChangeCommand": "Algorithm Format",
 		},
-		notCopies: "console.changeContext cryptoserve.contextOptions.register",
+		notCopies: "console.parseContextChange cryptoserve.contextOptions.register",
 	},
 	"wire.AlgorithmPolicy": {},
 	"manifest.Context":     {notCopies: "manifest.planner.planContext"},

@@ -56,10 +56,10 @@ func TestSavedPolicyShowsWarnings(t *testing.T) {
 }
 
 func TestKMIPRecoveryShowsWhatRemainsAndWhatItReplaced(t *testing.T) {
-	if out := recoveredKMIPObject(&wire.KMIPObject{}); len(out.sections) != 0 {
+	if out := recoveredKMIPObject("The object was recovered.", &wire.KMIPObject{}); len(out.sections) != 0 {
 		t.Errorf("a complete recovery: %+v", out)
 	}
-	out := recoveredKMIPObject(&wire.KMIPObject{
+	out := recoveredKMIPObject("The object was recovered.", &wire.KMIPObject{
 		Locks: []wire.KMIPLock{{Cause: "sensitive"}}, NameConflicts: []wire.KMIPNameConflict{{Name: "lb", Object: "id-3"}},
 		Replaced: []wire.KMIPAttribute{{Name: "x-host", Value: "esx2"}},
 	})

@@ -123,7 +123,7 @@ func recommendedChange(v *request, name string) (in wire.ChangeContextRequest, e
 var applyRecommendationOperation = &operation{
 	name: "apply-recommendation", permission: rbac.ChangeContext, label: "Apply recommendation",
 	title: "Switch {} to the recommended algorithm", command: "cryptoserve context change {} --algorithm ALGORITHM",
-	returnURL: contextURL, notice: "The context now uses the recommended algorithm.",
+	returnURL: contextURL,
 	plan: func(v *request, name string) ([]string, error) {
 		_, effects, err := recommendedChange(v, name)
 		return effects, err
@@ -136,10 +136,15 @@ var applyRecommendationOperation = &operation{
 		}
 
 		in, _, err := recommendedChange(v, name)
-		if err == nil {
-			in.Force = f.forced()
-			_, err = v.api.ChangeContext(client.WithBase(v.ctx, c.Context), name, in)
+		if err != nil {
+			return outcome{}, err
 		}
-		return outcome{}, err
+		if in.Algorithm == "" {
+			return notDone("The context already uses %s. Nothing changed.", c.Algorithm), nil
+		}
+
+		in.Force = f.forced()
+		changed, err := v.api.ChangeContext(client.WithBase(v.ctx, c.Context), name, in)
+		return done("The context now uses the recommended algorithm, %s, under version %d.", changed.Algorithm, changed.Version), err
 	},
 }

@@ -1,7 +1,9 @@
 package console
 
 import (
+	"math"
 	"net/url"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -15,248 +17,260 @@ import (
 // rotationFields returns the form fields for automatic key rotation.
 func rotationFields(days int, after uint64) []field {
 	return []field{
-		{Name: "days", Label: "Rotation period (days)", Kind: numberField, Value: strconv.Itoa(days), Help: "0 disables time-based rotation."},
-		{Name: "after", Label: "Rotation threshold (messages)", Kind: numberField, Value: strconv.FormatUint(after, 10), Help: "0 disables usage-based rotation."},
+		{
+			Name: "days", Label: "Rotation period (days)", Kind: numberField, Aliases: []string{"rotation_days"},
+			Value: strconv.Itoa(days), Help: "0 disables time-based rotation.",
+		},
+		{
+			Name: "after", Label: "Rotation threshold (messages)", Kind: numberField, Aliases: []string{"rotate_after"},
+			Value: strconv.FormatUint(after, 10), Help: "0 disables usage-based rotation.",
+		},
 	}
 }
 
-// layerFields are the form fields that classify a context's data. The API recommends an algorithm based on this
-// classification.
-var layerFields = []field{
-	{Name: "sensitivity", Label: "Sensitivity", Kind: selectField, Choices: []choice{
-		{Value: "", Label: "not specified"}, {Value: "low", Label: "low: disclosure causes no harm"}, {Value: "medium", Label: "medium: disclosure is embarrassing"},
-		{Value: "high", Label: "high: disclosure harms individuals or the organization"}, {Value: "critical", Label: "critical: disclosure is catastrophic"},
-	}},
-	{Name: "kinds", Label: "Data types", Kind: multiSelectField, Choices: []choice{
-		{Value: "pii", Label: "Personal data (PII)"}, {Value: "phi", Label: "Health data (PHI)"}, {Value: "pci", Label: "Payment card data (PCI)"},
-	}},
-	{Name: "years", Label: "Confidentiality period (years)", Kind: numberField, Help: "Long periods require a post-quantum algorithm."},
+// parseRotation returns the values of rotationFields.
+func parseRotation(f formValues) (days int, after uint32, err error) {
+	if days, err = f.number("days"); err != nil {
+		return 0, 0, err
+	}
+
+	messages, err := f.numberBetween("after", 0, math.MaxUint32)
+	return days, uint32(messages), err //nolint:gosec // the range was checked
 }
+
+func contextsURL(string) string { return pageURL("contexts") }
 
 var contextOperations = []*operation{
 	applyRecommendationOperation,
 	{
-		name: "create-context", permission: rbac.CreateContext, label: "Create context", title: "Create context", button: "Create context",
-		command: "cryptoserve context create NAME", returnURL: func(string) string { return pageURL("contexts") }, notice: "The context was created.",
-		fields: func(v *request, _ string) ([]field, error) {
-			algorithm, err := algorithmField(v, choice{Label: "Recommended for the classification"},
-				"Without a classification, the default is AES-256-GCM. A post-quantum algorithm adds over 1 KB to each ciphertext.")
-			classification := withSubmitted(layerFields, formValues{v.r.URL.Query()}) // from a recommendation
-			rotation := rotationFields(0, 0)
-			rotation[0].Help = "0 uses the period recommended for the data classification. If you do not classify the data, " +
-				"0 disables time-based rotation."
-			return slices.Concat([]field{
-				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Applications pass this name in " +
-					"every request. It cannot be changed later."},
-				{Name: "description", Label: "Description", Kind: textField},
-			}, classification, []field{
-				algorithm, {Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField},
-			}, advanced(rotation...)), err
-		},
-		run: createContext,
+		name: "create-context", permission: rbac.CreateContext,
+		label: "Create context", title: "Create context", button: "Create context",
+		command:   "cryptoserve context create NAME",
+		returnURL: contextsURL,
+		fields:    createContextFields,
+		run:       createContext,
 	},
 	{
-		name: "rotate-context", permission: rbac.RotateContext, label: "Rotate", title: "Rotate the key of {}", planName: "context.rotate", returnURL: contextURL,
-		command: "cryptoserve context rotate {}", notice: "The key was rotated. New data is encrypted with the " +
-			"new version; older versions can still decrypt.",
-		fields: forceLookupsFields,
-		run: func(v *request, name string, f formValues) (outcome, error) {
-			rotated, err := v.api.RotateWith(v.ctx, name, wire.RotateRequest{Force: f.forced()})
-			if rotated.MessageKeysExpireAt == "" {
-				return outcome{}, err
-			}
-			return doneWithWarning("Applications may write under the previous version until its last message key expires at " +
-				preciseTimeCell(rotated.MessageKeysExpireAt).Text + ". Rewrap their data after that time."), nil
+		name: "rotate-context", permission: rbac.RotateContext, planName: "context.rotate",
+		label: "Rotate", title: "Rotate the key of {}",
+		command:   "cryptoserve context rotate {}",
+		returnURL: contextURL,
+		fields:    forceLookupsFields,
+		run:       rotateContext,
+	},
+	{
+		name: "change-context", permission: rbac.ChangeContext,
+		label: "Edit", title: "Edit context {}", button: "Save",
+		command:   "cryptoserve context change {}",
+		returnURL: contextURL,
+		fields:    changeContextFields,
+		run:       changeContext,
+	},
+	{
+		name: "disable-context", permission: rbac.DisableContext, planName: "context.disable",
+		label: "Disable", title: "Disable context {}",
+		command:   "cryptoserve context disable {}",
+		returnURL: contextURL,
+		run: func(v *request, name string, _ formValues) (outcome, error) {
+			c, err := v.api.DisableContext(v.ctx, name)
+			return done("The context %s is disabled. Requests that use it are rejected until you enable it.", c.Name), err
 		},
 	},
 	{
-		name: "change-context", permission: rbac.ChangeContext, label: "Edit", title: "Edit context {}", returnURL: contextURL, button: "Save",
-		command: "cryptoserve context change {}", notice: "The context was saved.",
+		name: "enable-context", permission: rbac.EnableContext,
+		label: "Enable", title: "Enable context {}",
+		command:   "cryptoserve context enable {}",
+		returnURL: contextURL,
+		run: func(v *request, name string, _ formValues) (outcome, error) {
+			c, err := v.api.EnableContext(v.ctx, name)
+			return done("The context %s is enabled. Its current version is %d. %s", c.Name, c.Version, usabilitySentence(c.Usability)), err
+		},
+	},
+	{
+		name: "delete-context", permission: rbac.DeleteContext, planName: "context.delete",
+		label: "Delete", title: "Delete context {}",
+		command:   "cryptoserve context delete {} --yes",
+		returnURL: contextsURL,
+		run: func(v *request, name string, _ formValues) (outcome, error) {
+			return done("The context %s was deleted.", name), v.api.DeleteContext(v.ctx, name)
+		},
+	},
+	{
+		name: "context-minimum", permission: rbac.SetMinimumVersion, planName: "context.minimum-version",
+		label: "Set minimum version", title: "Set the minimum key version of {}",
+		command:   "cryptoserve context minimum-version {} VERSION",
+		returnURL: contextURL,
 		fields: func(v *request, name string) ([]field, error) {
 			c, err := editedContext(v, name)
-			if err != nil {
-				return nil, err
-			}
-			algorithm, err := changeAlgorithmFields(v, &c.Context)
-			return slices.Concat([]field{
-				{Name: "description", Label: "Description", Kind: textField, Value: c.Description},
-				{Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField, Value: checkboxValue(c.SelfService)},
-				{Name: "strict", Label: "Strict consistency: confirm authorization with a quorum on every request", Kind: checkboxField, Value: checkboxValue(c.Consistency == "strict")},
-				{
-					Name: "lent", Label: "Lifetime of client-side message keys (seconds)", Kind: numberField,
-					Value: strconv.Itoa(c.ClientKeySeconds), Help: "Applications can use a client-side key to " +
-						"encrypt locally. Local operations are not audited. 0 disables client-side keys.",
-				},
-			}, algorithm, rotationFields(c.RotationDays, c.RotateAfter), []field{forceField(movesLookups)}), err
+			return minimumFields(c.MinimumVersion), err
 		},
-		run: changeContext,
-	},
-	{
-		name: "disable-context", permission: rbac.DisableContext, label: "Disable", title: "Disable context {}", planName: "context.disable", returnURL: contextURL,
-		command: "cryptoserve context disable {}", notice: "The context was disabled. Requests that use it are " +
-			"rejected until you enable it.",
-		run: func(v *request, name string, _ formValues) (outcome, error) {
-			_, err := v.api.DisableContext(v.ctx, name)
-			return outcome{}, err
-		},
-	},
-	{
-		name: "enable-context", permission: rbac.EnableContext, label: "Enable", title: "Enable context {}", returnURL: contextURL,
-		command: "cryptoserve context enable {}", notice: "The context was enabled.",
-		run: func(v *request, name string, _ formValues) (outcome, error) {
-			_, err := v.api.EnableContext(v.ctx, name)
-			return outcome{}, err
-		},
-	},
-	{
-		name: "delete-context", permission: rbac.DeleteContext, label: "Delete", title: "Delete context {}", planName: "context.delete",
-		returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context delete {} --yes", notice: "The context was deleted.",
-		run: func(v *request, name string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DeleteContext(v.ctx, name)
-		},
-	},
-	{
-		name: "context-minimum", permission: rbac.SetMinimumVersion, label: "Set minimum version", title: "Set the minimum key version of {}", planName: "context.minimum-version",
-		returnURL: contextURL, command: "cryptoserve context minimum-version {} VERSION", notice: "The minimum key version was " +
-			"set. Older versions can no longer decrypt.",
-		fields: minimumField,
 		run: func(v *request, name string, f formValues) (outcome, error) {
-			version, err := f.number("version")
+			c, err := editedContext(v, name)
 			if err != nil {
 				return outcome{}, err
 			}
-
-			minimum, err := v.api.SetContextMinimumWith(v.ctx, name, wire.MinimumVersion{Version: uint32(version), Force: f.forced()})
-			return doneWithWarning(minimum.Warning), err
+			return setMinimum(v, name, f, c.MinimumVersion, v.api.SetContextMinimumWith)
 		},
 	},
 }
 
-// doneWithWarning shows the warning of a successful operation, if there is one.
-func doneWithWarning(warning string) outcome {
-	if warning == "" {
-		return outcome{}
+func selfServiceField(allowed bool) field {
+	return field{
+		Name: "self", Label: "Allow developers to grant this context to their own applications", Kind: checkboxField,
+		Value: checkboxValue(allowed), Aliases: []string{"self_service"},
 	}
-	return doneWithWarnings([]string{warning})
 }
 
-func doneWithWarnings(warnings []string) (out outcome) {
-	if len(warnings) > 0 {
-		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: warnings}}}}
+func createContextFields(v *request, _ string) ([]field, error) {
+	algorithm, err := algorithmField(v, choice{Label: "Recommended for the classification"},
+		"Without a classification, the default is AES-256-GCM. A post-quantum algorithm adds over 1 KB to each ciphertext.")
+	classification := withSubmitted(layerFields, formValues{Values: v.r.URL.Query()}) // from a recommendation
+
+	rotation := rotationFields(0, 0)
+	rotation[0].Value = ""
+	rotation[0].Help = "Leave this empty for the period that the data classification recommends, if you enter one. " +
+		"0 disables time-based rotation."
+
+	identity := []field{
+		{
+			Name: "name", Label: "Name", Kind: textField, Required: true,
+			Help: "Applications pass this name in every request. It cannot be changed later.",
+		},
+		{Name: "description", Label: "Description", Kind: textField},
 	}
-	return out
+	return slices.Concat(identity, classification, []field{algorithm, selfServiceField(false)}, advanced(rotation...)), err
 }
-
-func minimumField(*request, string) ([]field, error) {
-	return []field{{
-		Name: "version", Label: "Minimum key version", Kind: numberField, Required: true, Help: "Key versions below this number " +
-			"can no longer be used. 0 allows all versions.",
-	}, forceField("a blocked version has valid message keys or serves lookups")}, nil
-}
-
-const daysPerYear = 365
 
 func createContext(v *request, _ string, f formValues) (outcome, error) {
-	days, err := f.number("days")
+	days, after, err := parseRotation(f)
 	if err != nil {
 		return outcome{}, err
 	}
-	after, err := f.number("after")
+	layers, err := parseLayers(f, nil)
 	if err != nil {
 		return outcome{}, err
 	}
-	layers, err := parseLayers(f)
-	if err != nil {
-		return outcome{}, err
-	}
+
 	in := wire.CreateContextRequest{
-		Layers: layers, Algorithm: f.text("algorithm"),
-		Name: f.text("name"), Description: f.text("description"), SelfService: f.checked("self"), RotateAfter: uint32(after), //nolint:gosec // formValues.number checks the range
+		Name: f.text("name"), Description: f.text("description"), Layers: layers, Algorithm: f.text("algorithm"),
+		SelfService: f.checked("self"), RotateAfter: after,
 	}
-	if days > 0 {
+	if f.text("days") != "" {
 		in.RotationDays = &days
 	}
-	made, err := v.api.CreateContext(v.ctx, in)
-	out := doneWithWarnings(made.Warnings)
-	out.returnURL = contextURL(made.Name)
-	return out, err
+
+	c, err := v.api.CreateContext(v.ctx, in)
+	out := done("The context %s was created with %s. Key rotation: %s.", c.Name, c.Algorithm, formatRotation(c.RotationDays, c.RotateAfter))
+	return out.at(contextURL(c.Name)).withWarnings(c.Warnings...), err
 }
 
-// parseLayers returns the data classification in a form, or nil if the user left it empty.
-func parseLayers(f formValues) (*wire.Layers, error) {
-	years, err := f.number("years")
+func rotateContext(v *request, name string, f formValues) (outcome, error) {
+	rotated, err := v.api.RotateWith(v.ctx, name, wire.RotateRequest{Force: f.forced()})
+	out := done("The key was rotated. New data is encrypted with version %d.", rotated.Version)
+
+	warnings := []string{rotated.Warning}
+	if rotated.MessageKeysExpireAt != "" {
+		warnings = []string{"Applications may write under the previous version until its last message key expires at " +
+			preciseTimeCell(rotated.MessageKeysExpireAt).Text + ". Rewrap their data after that time."}
+	}
+	return out.withWarnings(warnings...), err
+}
+
+func changeContextFields(v *request, name string) ([]field, error) {
+	c, err := editedContext(v, name)
 	if err != nil {
 		return nil, err
 	}
-	kinds := f.Values["kinds"]
-	sensitivity := f.text("sensitivity")
-	if sensitivity == "" && len(kinds) == 0 && years == 0 {
-		return nil, nil //nolint:nilnil // no classification
+
+	settings := []field{
+		{Name: "description", Label: "Description", Kind: textField, Value: c.Description},
+		selfServiceField(c.SelfService),
+		{
+			Name: "strict", Label: "Strict consistency: confirm authorization with a quorum on every request", Kind: checkboxField,
+			Value: checkboxValue(c.Consistency == "strict"),
+		},
+		{
+			Name: "lent", Label: "Lifetime of client-side message keys (seconds)", Kind: numberField,
+			Value: strconv.Itoa(c.ClientKeySeconds), Aliases: []string{"client_key_seconds"},
+			Help: "Applications can use a client-side key to encrypt locally. Local operations are not audited. " +
+				"0 disables client-side keys.",
+		},
 	}
-	layers := &wire.Layers{DataIdentity: wire.DataIdentity{Category: string(classify.GeneralData), Sensitivity: sensitivity}}
-	if sensitivity == "" {
-		layers.DataIdentity.Sensitivity = "medium"
-	}
-	for _, kind := range kinds {
-		switch kind {
-		case "pii":
-			layers.DataIdentity.PII, layers.DataIdentity.Category = true, string(classify.PersonalIdentifier)
-		case "phi":
-			layers.DataIdentity.PHI, layers.DataIdentity.Category = true, string(classify.Health)
-		case "pci":
-			layers.DataIdentity.PCI, layers.DataIdentity.Category = true, string(classify.Financial)
-		}
-	}
-	layers.ThreatModel.ProtectionLifetimeDays = uint32(years * daysPerYear) //nolint:gosec // formValues.number checks the range
-	return layers, nil
+	algorithm, err := changeAlgorithmFields(v, &c.Context)
+	rotation := rotationFields(c.RotationDays, c.RotateAfter)
+	return slices.Concat(settings, editLayerFields(c.Layers), algorithm, rotation, []field{forceField(movesLookups)}), err
 }
 
-// changeContext updates a context, preserving the settings that the form does not include.
 func changeContext(v *request, name string, f formValues) (outcome, error) {
-	days, err := f.number("days")
-	if err != nil {
-		return outcome{}, err
-	}
-	after, err := f.number("after")
-	if err != nil {
-		return outcome{}, err
-	}
-	lent, err := f.number("lent")
-	if err != nil {
-		return outcome{}, err
-	}
 	c, err := editedContext(v, name)
 	if err != nil {
 		return outcome{}, err
 	}
-	in := unchangedContext(&c.Context)
-	in.Description, in.Algorithm, in.SelfService = f.text("description"), f.text("algorithm"), f.checked("self")
-	in.RotationDays, in.RotateAfter = &days, uint32(after) //nolint:gosec // formValues.number checks the range
-	in.ClientKeySeconds, in.Consistency = lent, "lease"
-	if f.checked("relax") {
-		if _, err := relaxPolicy(v, &in); err != nil {
-			return outcome{}, err
-		}
+	in, err := parseContextChange(v, &c.Context, f)
+	if err != nil {
+		return outcome{}, err
 	}
-	if f.checked("strict") {
-		in.Consistency = "strict"
+	if reflect.DeepEqual(in, unchangedContext(&c.Context)) {
+		return notDone("Nothing changed."), nil
 	}
 
 	in.Force = f.forced()
 	changed, err := v.api.ChangeContext(client.WithBase(v.ctx, c.Context), name, in)
+	return changedContextOutcome(&c, &changed), err
+}
+
+// parseContextChange returns the request for an edit form. It preserves the settings that the form does not include.
+func parseContextChange(v *request, c *wire.Context, f formValues) (in wire.ChangeContextRequest, err error) {
+	in = unchangedContext(c)
+	in.Description = f.text("description")
+	in.SelfService = f.checked("self")
+	in.Consistency = "lease"
+	if f.checked("strict") {
+		in.Consistency = "strict"
+	}
+
+	if *in.RotationDays, in.RotateAfter, err = parseRotation(f); err != nil {
+		return in, err
+	}
+	if in.ClientKeySeconds, err = f.number("lent"); err != nil {
+		return in, err
+	}
+	if in.Layers, err = parseLayers(f, c.Layers); err != nil {
+		return in, err
+	}
+	if in.Layers == nil && c.Layers != nil {
+		in.Layers = &wire.Layers{} // removes the classification
+	}
+
+	if algorithm := f.text("algorithm"); algorithm != c.Algorithm {
+		in.Algorithm = algorithm
+	}
+	if f.checked("relax") {
+		_, err = relaxPolicy(v, &in)
+	}
+	return in, err
+}
+
+func changedContextOutcome(before, after *wire.ContextDetail) outcome {
+	out := done("The context was saved.")
+	if after.KeyID != before.KeyID {
+		out = done("The context was saved. New data is encrypted with %s, under version %d.", after.Algorithm, after.Version)
+	}
 
 	// The context's page shows the warnings that last.
-	news := slices.DeleteFunc(changed.Warnings, func(w string) bool { return slices.Contains(c.Warnings, w) })
-	return doneWithWarnings(news), err
+	news := slices.DeleteFunc(after.Warnings, func(w string) bool { return slices.Contains(before.Warnings, w) })
+	return out.withWarnings(news...)
 }
 
 // explainContextOperation previews the algorithm for a data classification without creating a context.
 var explainContextOperation = &operation{
-	name: "explain-context", permission: rbac.ExplainContext, after: "create-context", label: "Recommend algorithm", title: "Get an algorithm recommendation",
-	button: "Show recommendation", returnURL: func(string) string { return pageURL("contexts") }, command: "cryptoserve context explain FILE", notice: "Algorithm recommendation",
-	fields: func(*request, string) ([]field, error) { return layerFields, nil },
+	name: "explain-context", permission: rbac.ExplainContext, after: "create-context",
+	label: "Recommend algorithm", title: "Get an algorithm recommendation", button: "Show recommendation",
+	command:   "cryptoserve context explain FILE",
+	returnURL: contextsURL,
+	fields:    func(*request, string) ([]field, error) { return layerFields, nil },
 	run: func(v *request, _ string, f formValues) (outcome, error) {
-		layers, err := parseLayers(f)
+		layers, err := parseLayers(f, nil)
 		if err != nil {
 			return outcome{}, err
 		}
@@ -278,9 +292,9 @@ var explainContextOperation = &operation{
 		}
 		facts = append(facts, fact{"Key rotation", text(formatRotation(int(r.Derived.RotationDays), 0))})
 
-		return outcome{sections: []section{
-			{Facts: facts, Text: []string{r.Derived.Detail.Summary}},
-			{Title: "Rationale", Table: factorsTable(&r.Derived), Buttons: create},
-		}}, nil
+		return notDone("Algorithm recommendation: %s", r.Algorithm).showing(
+			section{Facts: facts, Text: []string{r.Derived.Detail.Summary}},
+			section{Title: "Rationale", Table: factorsTable(&r.Derived), Buttons: create},
+		), nil
 	},
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,18 +19,15 @@ func contextPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	change := "disable-context"
-	if c.Status != "active" {
-		change = "enable-context"
-	}
 	p := &page{
 		Title: c.Name, Parent: &link{Text: "Contexts", URL: pageURL("contexts")}, Lead: c.Description,
-		Buttons: v.buttons(c.Name, "rotate-context", "change-context", "context-minimum", change, "delete-context"),
+		Buttons: v.buttons(c.Name, offeredContextOperations(&c)...),
 	}
 	facts := []fact{
 		{"Status", contextStatusCell(&c.Context)}, {"Algorithm in use", text(c.Algorithm)}, {"Key rotation", text(formatRotation(c.RotationDays, c.RotateAfter))},
 		{"Authorization consistency", text(map[string]string{"strict": "strict (quorum check on every request)"}[c.Consistency])},
-		{"Self-service grants", boolCell(c.SelfService)}, {"Created", timeCell(c.CreatedAt)},
+		{"Self-service grants", boolCell(c.SelfService)}, {"Client-side message keys", messageKeysCell(c.ClientKeySeconds)},
+		{"Minimum key version", minimumCell(c.MinimumVersion)}, {"Created", timeCell(c.CreatedAt)},
 	}
 	if facts[3].Value.Text == "" {
 		facts[3].Value.Text = "lease (each node authorizes requests locally while it holds a lease)"
@@ -39,9 +37,6 @@ func contextPage(v *request) (*page, error) {
 	}
 	if c.Layers != nil && c.Derived != nil {
 		facts = append(facts, classificationFacts(&c)...)
-	}
-	if c.MinimumVersion > 0 {
-		facts = append(facts, fact{"Minimum key version", countCell(c.MinimumVersion)})
 	}
 	p.Sections = []section{{Facts: append(facts, transitFacts(&c.Context)...), Buttons: recommendationButtons(v, &c)}}
 	p.Sections[0].Buttons = append(p.Sections[0].Buttons, link{Text: "Certificates", URL: contextCertificatesURL(c.Name)})
@@ -63,10 +58,38 @@ func contextPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p.Sections = append(p.Sections, versions)
-	if c.Status == "active" && c.Blocked == "" && c.Transit == nil {
+	encrypts := c.Usability != nil && c.Usability.Protect
+	if encrypts && c.Transit == nil {
 		p.Sections = append(p.Sections, contextExample(v, &c.Context))
 	}
 	return p, nil
+}
+
+// offeredContextOperations returns the operations that apply to a context in its current state.
+func offeredContextOperations(c *wire.ContextDetail) (offered []string) {
+	if c.Blocked == "" {
+		offered = append(offered, "rotate-context")
+	}
+	offered = append(offered, "change-context", "context-minimum")
+
+	if c.Status == "active" {
+		offered = append(offered, "disable-context")
+	} else {
+		offered = append(offered, "enable-context")
+	}
+
+	hasKey := slices.ContainsFunc(c.Versions, func(ver wire.ContextVersion) bool { return ver.State != "destroyed" })
+	if !hasKey {
+		offered = append(offered, "delete-context")
+	}
+	return offered
+}
+
+func messageKeysCell(seconds int) cell {
+	if seconds == 0 {
+		return text("disabled")
+	}
+	return text("valid for " + plural(seconds, "second"))
 }
 
 // contextStatusCell returns a context's status badge. One that the node's FIPS mode blocks is not shown as active.
@@ -74,7 +97,7 @@ func contextStatusCell(c *wire.Context) cell {
 	if c.Blocked != "" && c.Status == "active" {
 		return stateCell("blocked")
 	}
-	return stateCell(c.Status)
+	return withUsability(stateCell(c.Status), c.Usability)
 }
 
 func contextAlert(c *wire.ContextDetail) *alert {
@@ -114,7 +137,11 @@ func classificationFacts(c *wire.ContextDetail) []fact {
 	if c.RecommendedAlgorithm != c.Algorithm {
 		recommended = text(c.RecommendedAlgorithm + " (not in use)")
 	}
-	return []fact{{"Algorithm recommendation", recommended}, {"Data classification", listCell(inputs, "none")}}
+
+	return []fact{
+		{"Algorithm recommendation", recommended}, {"Data classification", listCell(inputs, "none")},
+		{"Data types", dataTypesCell(c.Layers)}, {"Confidentiality period", confidentialityCell(c.Layers)},
+	}
 }
 
 // factorsTable lists how each attribute of the data classification affected the recommendation.
@@ -145,14 +172,16 @@ func versionsSection(v *request, all func(context.Context, *client.Page) iter.Se
 	if !v.can(rbac.ListVersions) {
 		return section{}, nil
 	}
-	t := &table{Columns: []string{"Version", "State", "Created", "Encrypt/sign operations", "Decrypt/verify operations", "Last decrypt/verify", "Key ID"}}
+	t := &table{Columns: []string{
+		"Version", "State", "Use", "Created", "Encrypt/sign operations", "Decrypt/verify operations", "Last decrypt/verify", "Key ID",
+	}}
 	err := fillTable(v, t, all, func(ver *wire.Version) []cell {
-		now := stateCell(ver.State)
+		now := lifecycleCell(ver.State, ver.Usability)
 		if ver.DestroyAt != "" && ver.DestroyedAt == "" {
 			now = cell{Text: "destruction scheduled for " + timeCell(ver.DestroyAt).Text, State: "warn"}
 			now.Note = erasureCell(ver.DestroyAt, ver.DestroyDelay, ver.DestroyForced).Note
 		}
-		if ver.Certified {
+		if ver.Certified && now.Note == "" {
 			now.Note = "certified"
 		}
 		number := strconv.Itoa(int(ver.Version))
@@ -160,7 +189,8 @@ func versionsSection(v *request, all func(context.Context, *client.Page) iter.Se
 			number += " (current)"
 		}
 		return []cell{
-			text(number), now, timeCell(ver.CreatedAt), countCell(ver.Protected), countCell(ver.Processed), timeCell(ver.LastProcessedAt), linkCell(ver.KeyID, "versions", ver.KeyID),
+			text(number), now, usabilityCell(ver.Usability), timeCell(ver.CreatedAt), countCell(ver.Protected),
+			countCell(ver.Processed), timeCell(ver.LastProcessedAt), linkCell(ver.KeyID, "versions", ver.KeyID),
 		}
 	})
 	return section{Title: "Key versions", Table: t}, err

@@ -13,10 +13,27 @@ func destructionFields(*request, string) ([]field, error) {
 	return []field{reasonField(true), force}, nil
 }
 
-// destructionOutcome shows the warnings of a destruction that needs no approval. It ignores empty ones.
-func destructionOutcome(approval *wire.Approval, warnings ...string) outcome {
+// orApproval replaces the outcome of a completed operation if the operation only awaits approval.
+func (o outcome) orApproval(approval *wire.Approval) outcome {
 	if approval != nil {
 		return outcome{approval: approval}
 	}
-	return doneWithWarnings(slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" }))
+	return o
+}
+
+// withWarnings shows the warnings of a successful operation. It ignores empty ones.
+func (o outcome) withWarnings(warnings ...string) outcome {
+	warnings = slices.DeleteFunc(slices.Clone(warnings), func(warning string) bool { return warning == "" })
+	if len(warnings) == 0 {
+		return o
+	}
+	return o.showing(section{Alerts: []alert{{Level: "warn", Lines: warnings}}})
+}
+
+// scheduledDestruction reports a destruction that can still be canceled. The date is empty if it could not be read.
+func scheduledDestruction(what, date string) outcome {
+	if date == "" {
+		return notDone("%s is scheduled for destruction.", what)
+	}
+	return notDone("%s is scheduled for destruction on %s. You can cancel until then.", what, timeCell(date).Text)
 }

@@ -31,8 +31,13 @@ func hsmKeysPage(v *request) (*page, error) {
 			orphans.Rows = append(orphans.Rows, []cell{text(n.Name), text(o.Label), text(o.Creator), boolCell(o.Deleting)})
 		}
 	}
+
+	var buttons []link
+	if len(orphans.Rows) > 0 {
+		buttons = v.buttons("", "delete-orphan")
+	}
 	return &page{
-		Title: "Keys in HSMs", Buttons: v.buttons("", "delete-orphan"),
+		Title: "Keys in HSMs", Buttons: buttons,
 		Sections: []section{
 			{Title: "Unusable keys", Table: unusable},
 			{Title: "Orphans (HSM objects without a key record)", Text: notes, Table: orphans},
@@ -54,7 +59,7 @@ func (v *request) suggestOrphans(ctx context.Context, p *client.Page) ([]suggest
 var deleteOrphanOperation = &operation{
 	name: "delete-orphan", permission: rbac.DeleteOrphanedKey, label: "Delete orphan", title: "Delete an orphaned key",
 	button: "Delete orphan", planName: "cluster.orphan-delete", command: "cryptoserve cluster delete-orphan LABEL --yes",
-	notice: "The nodes are deleting the object from their HSMs.", returnURL: func(string) string { return pageURL("hsm-keys") },
+	returnURL: func(string) string { return pageURL("hsm-keys") },
 	fields: func(v *request, _ string) ([]field, error) {
 		return []field{
 			v.picker(field{Name: "label", Label: "Label of the HSM object", Required: true}, pickOrphan),
@@ -62,7 +67,7 @@ var deleteOrphanOperation = &operation{
 		}, nil
 	},
 	run: func(v *request, _ string, f formValues) (outcome, error) {
-		_, err := v.api.DeleteOrphanedKey(v.ctx, f.text("label"), wire.DeleteOrphanedKeyRequest{Foreign: f.checked("foreign")})
-		return outcome{}, err
+		orphan, err := v.api.DeleteOrphanedKey(v.ctx, f.text("label"), wire.DeleteOrphanedKeyRequest{Foreign: f.checked("foreign")})
+		return notDone("The nodes were asked to delete %s from their HSMs. It is listed until they have.", orphan.Label), err
 	},
 }

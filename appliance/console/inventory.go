@@ -10,7 +10,7 @@ import (
 
 func inventoryPage(v *request) (*page, error) {
 	t := &table{
-		Columns: []string{"Kind", "Name", "Version", "Algorithm", "Protection", "FIPS-approved", "Quantum-safe", "Last use"},
+		Columns: []string{"Kind", "Name", "Version", "State", "Use", "Algorithm", "Protection", "FIPS-approved", "Quantum-safe", "Last use"},
 		Empty:   "There are no keys.",
 	}
 	err := fillTable(v, t, v.api.AllInventory, func(k *wire.InventoryKey) []cell {
@@ -27,11 +27,15 @@ func inventoryPage(v *request) (*page, error) {
 		} else if k.Kind == "key" && v.can(rbac.ReadKey) {
 			name.URL = keyURL(k.Name)
 		}
+		if k.Usability != nil && v.can(rbac.ListVersions) {
+			version.URL = versionURL(k.ID)
+		}
 		if k.Count > 0 {
 			name.Note = countCell(k.Count).Text + " in this group"
 		}
 		return []cell{
-			text(k.Kind), name, version, text(cmp.Or(k.Algorithm, "per ciphertext")), text(k.Protection),
+			text(k.Kind), name, version, lifecycleCell(k.State, k.Usability), usabilityCell(k.Usability),
+			text(cmp.Or(k.Algorithm, "per ciphertext")), text(k.Protection),
 			text(k.ApprovedAlgorithm), text(k.QuantumSafe), used,
 		}
 	})

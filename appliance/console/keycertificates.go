@@ -27,10 +27,11 @@ func certificateTable(first string) *table {
 }
 
 func (v *request) certificateCells(first cell, contextName string, c *wire.KeyCertificate) []cell {
+	download := link{Text: "Download", URL: certificateFileURL(contextName, c.ObjectID)}
 	return []cell{
 		first, {Text: c.Subject, Note: strings.Join(c.Names, ", ")}, text(c.Issuer), timeCell(c.NotAfter),
 		certificateStatusCell(keycert.Status(c, time.Now())), mono(c.ObjectID),
-		{Buttons: v.buttons(contextName+"/"+c.ObjectID, "delete-certificate")},
+		{Buttons: append([]link{download}, v.buttons(contextName+"/"+c.ObjectID, "delete-certificate")...)},
 	}
 }
 
@@ -65,7 +66,10 @@ func keyCertificateSections(v *request, k *wire.Key, versionID string) []section
 		s.Table.Note = "Showing " + countCell(pageSize).Text + " of " + plural(total, "certificate") + "."
 	}
 	if versionID == "" {
-		s.Buttons = v.buttons(k.Name, "request-certificate", "store-certificate")
+		s.Buttons = v.buttons(k.Name, "store-certificate")
+		if canSign := k.Usability != nil && k.Usability.Protect; canSign {
+			s.Buttons = v.buttons(k.Name, "request-certificate", "store-certificate")
+		}
 	}
 	s.Buttons = append(s.Buttons, link{Text: "All certificates of the context", URL: contextCertificatesURL(k.Context)})
 	return []section{s}
@@ -129,7 +133,7 @@ var certificateOperations = []*operation{
 	{
 		name: "request-certificate", permission: rbac.CreateCertificateRequest, label: "Request certificate",
 		title: "Create a certificate signing request for {}", button: "Create request", returnURL: keyURL,
-		command: "cryptoserve key certificate request {} --subject DN", notice: "Certificate signing request created",
+		command: "cryptoserve key certificate request {} --subject DN",
 		fields: func(*request, string) ([]field, error) {
 			return []field{
 				{Name: "subject", Label: "Subject", Kind: textField, Required: true, Help: "For example, CN=shop,O=Example."},
@@ -142,16 +146,15 @@ var certificateOperations = []*operation{
 		run: func(v *request, name string, f formValues) (outcome, error) {
 			in := wire.CertificateRequestRequest{Subject: f.text("subject"), Names: f.names("names")}
 			r, err := v.api.CreateCertificateRequest(v.ctx, name, in)
-			return outcome{sections: []section{{
+			return done("Certificate signing request created for version %d", r.Version).showing(section{
 				Text: []string{"Send this request to your CA, then store the certificate that it issues."},
 				Code: &code{Label: "Request for version " + countCell(r.Version).Text, Text: r.PEM, File: name + ".csr"},
-			}}}, err
+			}), err
 		},
 	},
 	{
 		name: "store-certificate", permission: rbac.StoreCertificateChain, label: "Store certificate",
 		title: "Store a certificate for {}", returnURL: keyURL, command: "cryptoserve key certificate store {} FILE",
-		notice: "The certificate was stored.",
 		plan: explanation("The certificate replaces the one stored this way for the same key version. An active version " +
 			"becomes certified: after a rotation, it keeps signing for clients that select it, until you withdraw it."),
 		fields: func(*request, string) ([]field, error) {
@@ -164,21 +167,16 @@ var certificateOperations = []*operation{
 	},
 	{
 		name: "delete-certificate", permission: rbac.DeleteSigningObject, label: "Delete", title: "Delete certificate {}",
-		button: "Delete certificate", command: "cryptoserve key certificate delete OBJECT", notice: "The certificate was deleted.",
+		button: "Delete certificate", command: "cryptoserve key certificate delete OBJECT",
 		plan: explanation("Clients that read the certificate from the appliance no longer find it. This neither revokes " +
 			"the certificate nor stops its key version from signing."),
 		targetName: func(_ *request, target string) (string, error) { return path.Base(target), nil }, // CONTEXT/OBJECT
 		returnURL:  func(target string) string { return contextCertificatesURL(path.Dir(target)) },
 		run: func(v *request, target string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DeleteSigningObject(v.ctx, path.Base(target))
+			id := path.Base(target)
+			return done("The certificate %s was deleted.", id), v.api.DeleteSigningObject(v.ctx, id)
 		},
 	},
-	versionOperation("withdraw-version", rbac.WithdrawVersion, "key.withdraw", "Withdraw", "Withdraw {}",
-		"cryptoserve key withdraw {} --reason TEXT", "The key version was withdrawn. It signs only while it is the active version.",
-		false, func(v *request, id, reason string) error {
-			_, err := v.api.WithdrawVersion(v.ctx, id, reason)
-			return err
-		}),
 }
 
 func storeCertificate(v *request, name string, f formValues) (outcome, error) {
@@ -193,6 +191,7 @@ func storeCertificate(v *request, name string, f formValues) (outcome, error) {
 	case len(skipped) > 0:
 		return outcome{}, &fieldError{"pem", "contains " + skipped[0] + "; remove it, or add any missing issuer"}
 	}
-	_, err = v.api.StoreCertificateChain(v.ctx, name, wire.StoreCertificateChainRequest{PEM: chain})
-	return outcome{}, err
+
+	k, err := v.api.StoreCertificateChain(v.ctx, name, wire.StoreCertificateChainRequest{PEM: chain})
+	return done("The certificate was stored for %s.", k.Name), err
 }

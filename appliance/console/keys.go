@@ -5,7 +5,6 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"strconv"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
@@ -24,7 +23,7 @@ func keyStatusCell(k *wire.Key) cell {
 	if k.Deleted {
 		return stateCell("deleted")
 	}
-	return stateCell(k.Status)
+	return withUsability(stateCell(k.Status), k.Usability)
 }
 
 func keyPage(v *request) (*page, error) {
@@ -32,19 +31,16 @@ func keyPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	change := "disable-key"
-	if k.Status != "active" {
-		change = "enable-key"
-	}
-	operations := []string{"rotate-key", "key-rotation", "key-minimum", change}
-	if slices.ContainsFunc(k.Versions, func(v wire.KeyVersion) bool { return v.Storage == "adopted" }) {
-		operations = []string{"key-minimum", change} // an adopted key is rotated by adopting another key pair
-	}
+
 	p := &page{
-		Title: k.Name, Parent: &link{Text: "Keys", URL: pageURL("keys")}, Lead: k.Description, Buttons: v.buttons(k.Name, operations...),
+		Title: k.Name, Parent: &link{Text: "Keys", URL: pageURL("keys")}, Lead: k.Description,
+		Buttons: v.buttons(k.Name, offeredKeyOperations(&k)...),
 		Sections: []section{{Facts: []fact{
-			{"Status", keyStatusCell(&k)}, {"Context", linkCell(k.Context, "contexts", k.Context)}, {"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
-			{"Protection", text(formatProtection(k.Protection))}, {"FIPS-approved algorithm", text(k.FIPS.ApprovedAlgorithm)}, {"Created", timeCell(k.CreatedAt)},
+			{"Status", keyStatusCell(&k)}, {"Context", linkCell(k.Context, "contexts", k.Context)},
+			{"Purpose", text(k.Purpose)}, {"Algorithm", text(k.Algorithm)},
+			{"Protection", text(formatProtection(k.Protection))}, {"FIPS-approved algorithm", text(k.FIPS.ApprovedAlgorithm)},
+			{"Key rotation", text(formatRotation(k.RotationDays, 0))}, {"Minimum key version", minimumCell(k.MinimumVersion)},
+			{"Created", timeCell(k.CreatedAt)},
 		}}},
 	}
 	if slices.ContainsFunc(k.Versions, func(v wire.KeyVersion) bool { return v.Storage == "resident" }) {
@@ -72,16 +68,27 @@ func keyPage(v *request) (*page, error) {
 	p.Sections = append(p.Sections, versions)
 	p.Sections = append(p.Sections, keyCertificateSections(v, &k, "")...)
 	p.Sections = append(p.Sections, adoptedSections(&k)...)
-	if len(k.Versions) > 0 && k.Versions[0].PublicKey != nil {
-		public, err := v.api.PublicKey(v.ctx, k.Name, 0)
-		if err != nil {
-			return nil, err
-		}
-		if public.PEM != "" {
-			p.Sections = append(p.Sections, section{Title: "Public key", Code: &code{Label: "Version " + strconv.Itoa(int(public.Version)), Text: public.PEM}})
-		}
-	}
+	p.Sections = append(p.Sections, publicKeySections(v, &k, k.KeyID)...)
 	return p, nil
+}
+
+// offeredKeyOperations returns the operations that apply to a key in its current state.
+func offeredKeyOperations(k *wire.Key) []string {
+	change := "disable-key"
+	if k.Status != "active" {
+		change = "enable-key"
+	}
+
+	adopted := slices.ContainsFunc(k.Versions, func(v wire.KeyVersion) bool { return v.Storage == "adopted" })
+	blockedByFIPS := k.Usability != nil && k.Usability.Cause == string(keys.ByFIPSMode)
+	switch {
+	case adopted: // it is rotated by adopting another key pair
+		return []string{"key-minimum", change}
+	case k.Status != "active" || blockedByFIPS:
+		return []string{"key-rotation", "key-minimum", change}
+	default:
+		return []string{"rotate-key", "key-rotation", "key-minimum", change}
+	}
 }
 
 // versionPage shows a key version, identified by the key ID that appears in ciphertexts and audit records.
@@ -91,7 +98,8 @@ func versionPage(v *request) (*page, error) {
 		return nil, err
 	}
 	p := &page{Title: "Key version " + ver.KeyID, Sections: []section{{Facts: []fact{
-		{"State", stateCell(ver.State)}, {"Context", linkCell(ver.Context, "contexts", ver.Context)}, {"Version", countCell(ver.Version)}, {"Algorithm", text(ver.Algorithm)},
+		{"State", lifecycleCell(ver.State, ver.Usability)}, {"Use", usabilityCell(ver.Usability)},
+		{"Context", linkCell(ver.Context, "contexts", ver.Context)}, {"Version", countCell(ver.Version)}, {"Algorithm", text(ver.Algorithm)},
 		{"Created", timeCell(ver.CreatedAt)}, {"Encrypt/sign operations", countCell(ver.Protected)}, {"Decrypt/verify operations", countCell(ver.Processed)}, {"Last decrypt/verify", timeCell(ver.LastProcessedAt)},
 		{"Reason for state", text(ver.Reason)}, {"Scheduled destruction", erasureCell(ver.DestroyAt, ver.DestroyDelay, ver.DestroyForced)},
 	}}}}
@@ -120,29 +128,47 @@ func versionPage(v *request) (*page, error) {
 		p.Buttons = v.buttons(ver.KeyID, "compromise-version", "destroy-version")
 	}
 
-	if err := addCertification(v, p, &ver); err != nil {
+	addCertification(v, p, &ver)
+	if err := addPublicParts(v, p, &ver); err != nil {
 		return nil, err
 	}
 	return p, addVersionUse(v, p, ver.KeyID)
 }
 
-// addCertification adds the certificates of a signing key's version to its page.
-func addCertification(v *request, p *page, ver *wire.Version) error {
+// addCertification says whether a signing key's version is certified.
+func addCertification(v *request, p *page, ver *wire.Version) {
 	if !keys.Certifiable(algs.Name(ver.Algorithm)) || ver.DestroyedAt != "" {
-		return nil
+		return
 	}
+
 	certified := boolCell(ver.Certified)
 	if ver.Certified {
 		certified.Note = "keeps signing after a rotation, until it is withdrawn"
+		if u := ver.Usability; u != nil && !u.Protect {
+			certified.Note = "cannot sign now: " + u.Reason
+		}
 		p.Buttons = append(p.Buttons, v.buttons(ver.KeyID, "withdraw-version")...)
 	}
 	p.Sections[0].Facts = append(p.Sections[0].Facts, fact{"Certified", certified})
+}
+
+// addPublicParts adds the certificates and the public key of a named key's version to its page.
+func addPublicParts(v *request, p *page, ver *wire.Version) error {
+	if ver.Key == "" {
+		return nil
+	}
+
 	k, err := v.api.Key(v.ctx, ver.Key)
 	if errors.Is(err, client.ErrNotFound) { // a version can outlive its key
 		return nil
 	}
+	if err != nil {
+		return err
+	}
+
 	p.Sections = append(p.Sections, keyCertificateSections(v, &k, ver.KeyID)...)
-	return err
+	p.Sections = append(p.Sections, publicKeySections(v, &k, ver.KeyID)...)
+	return nil
 }
 
 func keyURL(name string) string { return pageURL("keys", name) }

@@ -65,8 +65,8 @@ func yesOrNo(b bool) cell {
 // adoptKeyOperation adopts the key pair that its target selects, in the form STORE/URI.
 var adoptKeyOperation = &operation{
 	name: "adopt-key", permission: rbac.AdoptKey, label: "Adopt", title: "Adopt key pair {}", planName: "key.adopt",
-	command: "cryptoserve key adopt NAME --context CONTEXT --store STORE --uri URI --algorithm ALGORITHM",
-	notice:  "The key pair was adopted.", returnURL: func(string) string { return pageURL("key-stores") },
+	command:   "cryptoserve key adopt NAME --context CONTEXT --store STORE --uri URI --algorithm ALGORITHM",
+	returnURL: func(string) string { return pageURL("key-stores") },
 	targetName: func(v *request, target string) (string, error) {
 		plan, err := v.api.PlanAct(v.ctx, wire.ActRequest{Act: "key.adopt", Target: target})
 		return plan.Name, err
@@ -103,7 +103,9 @@ var adoptKeyOperation = &operation{
 			Name: f.text("name"), Context: f.text("context"), Algorithm: f.text("algorithm"),
 			Description: f.text("description"), Reason: f.text("reason"), Store: store, URI: uri,
 		})
-		return outcome{approval: changed.Approval, returnURL: pageURL("key-stores", store)}, err
+		k := &changed.Result
+		out := done("The key pair was adopted as version %d of %s.", currentVersion(k), k.Name)
+		return out.at(pageURL("key-stores", store)).orApproval(changed.Approval), err
 	},
 }
 

@@ -158,12 +158,10 @@ func kmipRecoveryEffects(v *request, id string) (lines []string, err error) {
 }
 
 // recoveredKMIPObject shows what a recovery left undone, and the values that it replaced.
-func recoveredKMIPObject(o *wire.KMIPObject) (out outcome) {
-	if warnings := o.RecoveryWarnings(); len(warnings) > 0 {
-		out.sections = []section{{Alerts: []alert{{Level: "warn", Lines: warnings}}}}
-	}
+func recoveredKMIPObject(result string, o *wire.KMIPObject) outcome {
+	out := done("%s The object's state is %s.", result, o.State).withWarnings(o.RecoveryWarnings()...)
 	if len(o.Replaced) > 0 {
-		out.sections = append(out.sections, kmipAttributesSection("Replaced values", o.Replaced))
+		return out.showing(kmipAttributesSection("Replaced values", o.Replaced))
 	}
 	return out
 }
@@ -182,49 +180,68 @@ func kmipStoreURL(store string) string {
 	return pageURL("kmip-objects") + "?store=" + url.QueryEscape(store)
 }
 
+func destroyedKMIPObject(o *wire.KMIPObject) outcome {
+	if o.EraseAt == "" {
+		return done("The object was destroyed.").withWarnings(o.Warning)
+	}
+	return done("The object was destroyed. You can recover it until %s.", timeCell(o.EraseAt).Text).withWarnings(o.Warning)
+}
+
+func destroyKMIPObjects(v *request, store string, f formValues) (outcome, error) {
+	in := wire.DestroyKMIPObjectRequest{Reason: f.text("reason"), Force: f.forced()}
+	destroyed := 0
+
+	for {
+		changed, err := v.api.DestroyKMIPObjects(v.ctx, store, in)
+		destroyed += changed.Result.Destroyed
+
+		switch {
+		case err != nil || changed.Approval != nil:
+			return outcome{approval: changed.Approval}, err
+		case changed.Result.Remaining > 0:
+			continue
+		case destroyed == 0:
+			return notDone("The store has no objects to destroy.").withWarnings(changed.Result.Warning), nil
+		}
+
+		out := done("Destroyed %s. You can recover each until it is erased; its page shows the date.", plural(destroyed, "object"))
+		return out.withWarnings(changed.Result.Warning), nil
+	}
+}
+
 var kmipObjectOperations = []*operation{
 	{
 		name: "destroy-kmip-object", permission: rbac.DestroyKMIPObject, label: "Destroy", title: "Destroy KMIP object {}",
 		planName: "kmip-object.destroy", returnURL: kmipObjectURL, command: "cryptoserve kmip object destroy {} --reason TEXT",
-		notice: "The object was destroyed. You can recover it until it is erased; its page shows the date.",
 		fields: destructionFields,
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			changed, err := v.api.DestroyKMIPObject(v.ctx, id, wire.DestroyKMIPObjectRequest{Reason: f.text("reason"), Force: f.forced()})
-			return destructionOutcome(changed.Approval, changed.Result.Warning), err
+			return destroyedKMIPObject(&changed.Result).orApproval(changed.Approval), err
 		},
 	},
 	{
 		name: "destroy-kmip-objects", permission: rbac.DestroyKMIPObject, label: "Destroy all objects in store",
 		title: "Destroy all objects in {}", planName: "kmip-object.destroy-all", returnURL: kmipStoreURL,
 		command: "cryptoserve kmip object destroy-all {} --reason TEXT",
-		notice:  "The objects were destroyed. You can recover each until it is erased; its page shows the date.",
 		fields:  destructionFields,
-		run: func(v *request, store string, f formValues) (outcome, error) {
-			req := wire.DestroyKMIPObjectRequest{Reason: f.text("reason"), Force: f.forced()}
-			for {
-				changed, err := v.api.DestroyKMIPObjects(v.ctx, store, req)
-				if err != nil || changed.Result.Remaining == 0 {
-					return destructionOutcome(changed.Approval, changed.Result.Warning), err
-				}
-			}
-		},
+		run:     destroyKMIPObjects,
 	},
 	{
 		name: "recover-kmip-object", permission: rbac.RecoverKMIPObject, label: "Recover", title: "Recover KMIP object {}",
-		returnURL: kmipObjectURL, command: "cryptoserve kmip object recover {}", notice: "The object was recovered.",
+		returnURL: kmipObjectURL, command: "cryptoserve kmip object recover {}",
 		plan: kmipRecoveryEffects,
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			o, err := v.api.RecoverKMIPObject(v.ctx, id)
-			return recoveredKMIPObject(&o), err
+			return recoveredKMIPObject("The object was recovered.", &o), err
 		},
 	},
 	{
 		name: "unlock-kmip-object", permission: rbac.RecoverKMIPObject, label: "Unlock", title: "Unlock KMIP object {}",
-		returnURL: kmipObjectURL, command: "cryptoserve kmip object unlock {}", notice: "The locks were undone.",
+		returnURL: kmipObjectURL, command: "cryptoserve kmip object unlock {}",
 		plan: kmipRecoveryEffects,
 		run: func(v *request, id string, _ formValues) (outcome, error) {
 			o, err := v.api.UnlockKMIPObject(v.ctx, id)
-			return recoveredKMIPObject(&o), err
+			return recoveredKMIPObject("The locks were undone.", &o), err
 		},
 	},
 }

@@ -12,13 +12,14 @@ import (
 // destroying them.
 func legacyKeysPage(v *request) (*page, error) {
 	used := &table{
-		Columns: []string{"Key version", "Context", "State", "Decrypt/verify operations", "Last decrypt/verify"},
+		Columns: []string{"Key version", "Context", "State", "Use", "Decrypt/verify operations", "Last decrypt/verify"},
 		Empty: "No superseded key version has decrypted or verified data since its rotation. Stored data and database " +
 			"backups may still need any of them.",
 	}
 	err := fillTable(v, used, v.api.AllKeyUsage, func(ver *wire.Version) []cell {
 		return []cell{
-			linkCell(ver.KeyID, "versions", ver.KeyID), linkCell(ver.Context, "contexts", ver.Context), stateCell(ver.State), countCell(ver.Processed), timeCell(ver.LastProcessedAt),
+			linkCell(ver.KeyID, "versions", ver.KeyID), linkCell(ver.Context, "contexts", ver.Context), stateCell(ver.State),
+			usabilityCell(ver.Usability), countCell(ver.Processed), timeCell(ver.LastProcessedAt),
 		}
 	})
 	if err != nil {
@@ -82,11 +83,25 @@ func addImports(v *request, p *page) error {
 
 func legacyKeysURL(string) string { return pageURL("old-keys") }
 
+// legacyDestruction reports a destruction that has just been scheduled. The response to that request has no date.
+func legacyDestruction(v *request, master uint32) outcome {
+	var date string
+	legacies, _ := v.api.LegacyImports(v.ctx) // the destruction stands even if this fails
+	for _, l := range legacies {
+		if l.Master == master {
+			date = l.DestroyAt
+		}
+	}
+	return scheduledDestruction("Imported master key "+countCell(master).Text, date)
+}
+
 var legacyKeyOperations = []*operation{
 	{
-		name: "destroy-legacy", permission: rbac.DestroyVersion, label: "Destroy", title: "Destroy the imported master key {}", planName: "legacy.destroy", returnURL: legacyKeysURL,
-		command: "cryptoserve legacy destroy {} --reason TEXT", notice: "The imported master key is scheduled for destruction.",
-		fields: destructionFields,
+		name: "destroy-legacy", permission: rbac.DestroyVersion, planName: "legacy.destroy",
+		label: "Destroy", title: "Destroy the imported master key {}",
+		returnURL: legacyKeysURL,
+		command:   "cryptoserve legacy destroy {} --reason TEXT",
+		fields:    destructionFields,
 		run: func(v *request, number string, f formValues) (outcome, error) {
 			n, err := strconv.ParseUint(number, 10, 32)
 			if err != nil {
@@ -95,26 +110,30 @@ var legacyKeyOperations = []*operation{
 
 			request := wire.DestroyLegacyRequest{Reason: f.text("reason"), Force: f.forced()}
 			changed, err := v.api.DestroyLegacyImportWith(v.ctx, uint32(n), request)
-			return destructionOutcome(changed.Approval, changed.Warning), err
+			if err != nil || changed.Approval != nil {
+				return outcome{approval: changed.Approval}, err
+			}
+			return legacyDestruction(v, uint32(n)).withWarnings(changed.Warning), nil
 		},
 	},
 	{
 		name: "keep-legacy", permission: rbac.CancelDestruction, label: "Cancel destruction", returnURL: legacyKeysURL,
 		title: "Cancel the destruction of imported master key {}", command: "cryptoserve legacy cancel-destroy {}",
-		notice: "The destruction was canceled. The imported keys can decrypt again.",
 		run: func(v *request, number string, _ formValues) (outcome, error) {
 			n, err := strconv.ParseUint(number, 10, 32)
 			if err != nil {
 				return outcome{}, errNotFound
 			}
-			return outcome{}, v.api.CancelLegacyDestruction(v.ctx, uint32(n))
+			return done("The destruction of imported master key %d was canceled.", n), v.api.CancelLegacyDestruction(v.ctx, uint32(n))
 		},
 	},
 	{
-		name: "drop-import", permission: rbac.DropImport, label: "Cancel import", title: "Cancel key import", returnURL: legacyKeysURL, command: "cryptoserve key import-drop {}",
-		notice: "The key import was canceled.",
+		name: "drop-import", permission: rbac.DropImport,
+		label: "Cancel import", title: "Cancel key import",
+		returnURL: legacyKeysURL,
+		command:   "cryptoserve key import-drop {}",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DropImport(v.ctx, id)
+			return done("The key import %s was canceled.", id), v.api.DropImport(v.ctx, id)
 		},
 	},
 }

@@ -169,6 +169,9 @@ func secretStorePage(v *request) (*page, error) {
 		version := countCell(e.CurrentVersion)
 		if e.Removed {
 			version = secretStateCell(pendingDestruction)
+		} else if e.CurrentState != "" && e.CurrentState != "active" {
+			version = secretStateCell(e.CurrentState)
+			version.Note = "version " + countCell(e.CurrentVersion).Text
 		}
 		return []cell{{Text: e.Path, URL: secretURL(store.Name + "/" + e.Path)}, version, timeCell(e.UpdatedAt)}
 	})

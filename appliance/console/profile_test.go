@@ -24,8 +24,9 @@ func TestEveryObjectPageHasAProfile(t *testing.T) {
 	exempt := []string{
 		"approvals/{id}", "nodes/{id}", "policies/{name}", "usage/{month}", "tenant-deletions/{id}", // no grant applies to them
 		"key-stores/{name}", "secret-stores/{name}", "contexts/{name}/certificates", // lists
-		"versions/{id}",            // part of a context or key
-		"cluster-settings/{group}", // a form
+		"versions/{id}",                     // part of a context or key
+		"cluster-settings/{group}",          // a form
+		"contexts/{name}/certificates/{id}", // a download
 	}
 	c, err := New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

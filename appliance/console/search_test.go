@@ -12,7 +12,7 @@ import (
 var unsearchedViews = map[string][]string{
 	"lists no named objects": {
 		"{$}", "approvals", "cluster-settings", "backups", "certificates", "master-keys", "audit", "usage", "settings", "account",
-		"search", "suggestions", "monitoring", "contexts/{name}", "procedures", "support-bundle",
+		"search", "suggestions", "monitoring", "contexts/{name}", "contexts/{name}/certificates", "procedures", "support-bundle",
 	},
 	"shows objects that are found as another kind or by ID": {
 		"tokens", "hsm-keys", "old-keys", "inventory", "kmip-clients", "versions",

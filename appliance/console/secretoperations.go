@@ -56,21 +56,71 @@ func secretTargetName(_ *request, target string) (string, error) {
 	return strings.TrimSuffix(target, "@all"), err
 }
 
-// changeSecretVersions sends a request for the versions that target selects.
+// changeSecretVersions sends a request for the versions that target selects, and reports their state afterward.
 func changeSecretVersions(
-	v *request, target string, change func(context.Context, string, wire.SecretVersionsRequest) error,
+	v *request, target, result string, change func(context.Context, string, wire.SecretVersionsRequest) error,
 ) (outcome, error) {
 	t, err := resolveSecretTarget(v, target)
 	if err != nil {
 		return outcome{}, err
 	}
-	return outcome{}, change(v.ctx, t.store, t.SecretVersionsRequest)
+	if err := change(v.ctx, t.store, t.SecretVersionsRequest); err != nil {
+		return outcome{}, err
+	}
+
+	ver := t.newestSelected(v)
+	if ver == nil {
+		return done("%s", result), nil
+	}
+	return done("%s The state of version %d is now “%s”.", result, ver.Version, secretStateCell(ver.State).Text), nil
+}
+
+// newestSelected reads the newest of the target's versions, because the responses to changes are empty. It returns nil
+// if that fails.
+func (t *secretTarget) newestSelected(v *request) *wire.SecretVersion {
+	m, err := v.api.SecretMetadata(v.ctx, t.store, t.Path)
+	if err != nil {
+		return nil
+	}
+
+	for _, ver := range slices.Backward(m.Versions) {
+		if t.Versions == nil || slices.Contains(t.Versions, ver.Version) {
+			return &ver
+		}
+	}
+	return nil
+}
+
+func destroySecret(v *request, target string, f formValues) (outcome, error) {
+	t, err := resolveSecretTarget(v, target)
+	if err != nil {
+		return outcome{}, err
+	}
+
+	wholeSecret := t.Versions == nil
+	changed, err := v.api.DestroySecret(v.ctx, t.store, wire.DestroySecretRequest{
+		Path: t.Path, Versions: t.Versions, All: wholeSecret, Reason: f.text("reason"), Force: f.forced(),
+	})
+	if err != nil || changed.Approval != nil {
+		return outcome{approval: changed.Approval}, err
+	}
+
+	var date string
+	if ver := t.newestSelected(v); ver != nil {
+		date = ver.DestroyAt
+	}
+
+	out := scheduledDestruction(strings.TrimSuffix(target, "@all"), date).withWarnings(changed.Warning)
+	if wholeSecret { // a secret without versions no longer has a page
+		return out.at(secretDirectoryURL(t.store, "")), nil
+	}
+	return out, nil
 }
 
 var secretOperations = []*operation{
 	{
 		name: "create-secret-store", permission: rbac.CreateSecretStore, label: "Create store",
-		title: "Create secret store", returnURL: secretStoresURL, notice: "The secret store was created.",
+		title: "Create secret store", returnURL: secretStoresURL,
 		command: "cryptoserve secret store create NAME",
 		fields: func(*request, string) ([]field, error) {
 			return []field{{
@@ -87,66 +137,52 @@ var secretOperations = []*operation{
 			if f.text("kv_version") == "1" {
 				create = v.api.CreateUnversionedStore
 			}
-			_, err := create(v.ctx, f.text("name"))
-			return outcome{}, err
+			store, err := create(v.ctx, f.text("name"))
+			return done("The secret store %s was created.", store.Name), err
 		},
 	},
 	{
 		name: "delete-secret-store", permission: rbac.DeleteSecretStore, label: "Delete", title: "Delete secret store {}",
-		planName: "secret-store.delete", returnURL: secretStoresURL, notice: "The secret store was deleted.",
+		planName: "secret-store.delete", returnURL: secretStoresURL,
 		command: "cryptoserve secret store delete {} --yes",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DeleteSecretStore(v.ctx, name)
+			return done("The secret store %s was deleted.", name), v.api.DeleteSecretStore(v.ctx, name)
 		},
 	},
 	{
 		name: "change-secret", permission: rbac.SetSecretMetadata, label: "Edit", title: "Edit the metadata of {}",
-		button: "Save metadata", returnURL: secretURL, notice: "The metadata was changed.",
+		button: "Save metadata", returnURL: secretURL,
 		command: "cryptoserve secret set {} --label NAME=VALUE", fields: secretMetadataFields, run: changeSecretMetadata,
 	},
 	{
 		name: "delete-secret-version", permission: rbac.DeleteSecret, label: "Delete", title: "Delete {}",
-		planName: "secret.delete", returnURL: secretTargetURL, notice: "The version was deleted on all nodes.",
+		planName: "secret.delete", returnURL: secretTargetURL,
 		command: "cryptoserve secret delete STORE/PATH --versions NUMBERS",
 		run: func(v *request, target string, _ formValues) (outcome, error) {
-			return changeSecretVersions(v, target, v.api.DeleteSecretVersions)
+			return changeSecretVersions(v, target, "The version was deleted on all nodes.", v.api.DeleteSecretVersions)
 		},
 	},
 	{
 		name: "undelete-secret-version", permission: rbac.UndeleteSecret, label: "Undelete", title: "Undelete {}",
-		returnURL: secretTargetURL, notice: "The version is readable again.",
-		command: "cryptoserve secret undelete STORE/PATH --versions NUMBERS",
+		returnURL: secretTargetURL,
+		command:   "cryptoserve secret undelete STORE/PATH --versions NUMBERS",
 		run: func(v *request, target string, _ formValues) (outcome, error) {
-			return changeSecretVersions(v, target, v.api.UndeleteSecretVersions)
+			return changeSecretVersions(v, target, "The deletion was undone.", v.api.UndeleteSecretVersions)
 		},
 	},
 	{
 		name: "destroy-secret", permission: rbac.DestroySecret, label: "Destroy", title: "Destroy {}",
 		planName: "secret.destroy", targetName: secretTargetName, returnURL: secretTargetURL,
 		command: "cryptoserve secret destroy STORE/PATH --versions NUMBERS --reason TEXT",
-		notice:  "The destruction is scheduled. You can cancel until the erasure; the secret's page shows the date.",
 		fields:  destructionFields,
-		run: func(v *request, target string, f formValues) (outcome, error) {
-			t, err := resolveSecretTarget(v, target)
-			if err != nil {
-				return outcome{}, err
-			}
-			changed, err := v.api.DestroySecret(v.ctx, t.store, wire.DestroySecretRequest{
-				Path: t.Path, Versions: t.Versions, All: t.Versions == nil, Reason: f.text("reason"), Force: f.forced(),
-			})
-			done := destructionOutcome(changed.Approval, changed.Warning)
-			if t.Versions == nil { // a secret without versions no longer has a page
-				done.returnURL = secretDirectoryURL(t.store, "")
-			}
-			return done, err
-		},
+		run:     destroySecret,
 	},
 	{
 		name: "cancel-secret-destruction", permission: rbac.CancelSecretDestruction, label: "Cancel destruction",
 		title: "Cancel the destruction of {}", targetName: secretTargetName, returnURL: secretTargetURL,
-		command: "cryptoserve secret cancel-destroy STORE/PATH", notice: "The destruction was canceled.",
+		command: "cryptoserve secret cancel-destroy STORE/PATH",
 		run: func(v *request, target string, _ formValues) (outcome, error) {
-			return changeSecretVersions(v, target, v.api.CancelSecretDestruction)
+			return changeSecretVersions(v, target, "The destruction was canceled.", v.api.CancelSecretDestruction)
 		},
 	},
 }
@@ -196,5 +232,9 @@ func changeSecretMetadata(v *request, name string, f formValues) (outcome, error
 			in.RemoveLabels = append(in.RemoveLabels, label.Name)
 		}
 	}
-	return outcome{}, v.api.ChangeSecretMetadata(v.ctx, m.Store, in)
+
+	if in.RequireCAS == nil && len(in.Labels) == 0 && len(in.RemoveLabels) == 0 {
+		return notDone("Nothing changed."), nil
+	}
+	return done("The metadata of %s was changed.", name), v.api.ChangeSecretMetadata(v.ctx, m.Store, in)
 }

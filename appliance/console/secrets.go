@@ -63,10 +63,22 @@ func secretPage(v *request) (*page, error) {
 		p.Alert = &alert{Level: "warn", Lines: []string{"This secret is scheduled for destruction. No application can read it."}}
 		p.Buttons = v.buttons(all, "cancel-secret-destruction")
 	} else {
+		p.Alert = unreadableSecretAlert(&m)
 		p.Sections = append(p.Sections, secretCommands(v.r.Host, &store, &m)...)
 		p.Buttons = slices.Concat(v.buttons(name, "change-secret"), v.buttons(all, "destroy-secret"))
 	}
 	return p, nil
+}
+
+// unreadableSecretAlert returns nil unless the secret's current version is deleted or destroyed.
+func unreadableSecretAlert(m *wire.SecretMetadata) *alert {
+	for _, ver := range m.Versions {
+		if ver.Version == m.CurrentVersion && ver.State != "active" {
+			state := secretStateCell(ver.State).Text
+			return &alert{Level: "warn", Lines: []string{"The current version is " + state + ", so applications cannot read it."}}
+		}
+	}
+	return nil
 }
 
 // secretVersionsTable lists one page of a secret's versions, newest first.

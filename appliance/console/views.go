@@ -75,6 +75,7 @@ func views() []view {
 		{path: "support-bundle", permission: rbac.ReadCluster, show: supportBundleFile},
 		{path: "contexts/{name}", permission: rbac.ListContexts, show: contextPage},
 		{path: "contexts/{name}/certificates", permission: rbac.ListSigningObjects, show: contextCertificatesPage},
+		{path: "contexts/{name}/certificates/{id}", permission: rbac.ListSigningObjects, show: certificateFile},
 		{path: "keys/{name}", permission: rbac.ReadKey, show: keyPage},
 		{path: "key-stores/{name}", permission: rbac.DiscoverKeys, show: keyStorePage},
 		{path: "secret-stores/{name}", permission: rbac.ListSecrets, show: secretStorePage},
