@@ -239,7 +239,8 @@ test-browser: deps ## Test the quick start and the console in a browser, and sav
 	$(TEST) -count=1 -tags e2e ./appliance/test/doctest
 	@tools/dev/axe.sh .cache/axe
 	$(if $(PICTURES),@mkdir -p '$(PICTURES)')
-	$(INMEMORY) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) $(if $(TEST_QUICK),-skip 'Administration|README|EverydayTasks') -tags e2e ./appliance/test/browsertest \
+	@tools/dev/unpack.sh '$(SERVERS)' slapd
+	$(INMEMORY) $(WITHSERVERS) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) $(if $(TEST_QUICK),-skip 'Administration|README|EverydayTasks') -tags e2e ./appliance/test/browsertest \
 		-args -axe '$(abspath .cache/axe/axe.min.js)' -pictures '$(abspath $(PICTURES))'
 
 test-sinks: ## Test audit forwarding against rsyslog, which it installs

@@ -3,17 +3,40 @@ package console
 import (
 	"errors"
 	"net/http"
+	"net/url"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
 
-// A device login (RFC 8628) takes two forms: the user enters the code, and then sees the client and decides.
+// A device login (RFC 8628) takes two forms: the user enters the code, and then sees the client and decides. The API
+// allows a user one code lookup per second, even a successful one, so only the display of the second form has a lookup.
 
-// devicePage serves the verification URL that the CLI prints.
+// devicePage serves the verification URL that the CLI prints. With the code of a pending login, it shows the second form.
 func devicePage(v *request) (*page, error) {
-	return enterDeviceCodeOperation.page(v, v.query("code"), nil, nil)
+	code := v.query("code")
+	if code == "" {
+		return enterDeviceCodeOperation.page(v, "", nil, nil)
+	}
+
+	p, err := decideDeviceOperation.page(v, code, nil, nil)
+	if err == nil {
+		return p, nil
+	}
+
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNoName) {
+		err = &fieldError{"code", "matches no pending login; check it, or start the login again"}
+	}
+	why := v.formAlert(err, deviceCodeField(code))
+	if why == nil {
+		return nil, err
+	}
+	return enterDeviceCodeOperation.page(v, "", &formValues{url.Values{"code": {code}}}, why)
+}
+
+func deviceCodeField(code string) field {
+	return field{Name: "code", Label: "Code shown by the client", Kind: textField, Required: true, Value: code}
 }
 
 var enterDeviceCodeOperation = &operation{
@@ -25,24 +48,14 @@ var enterDeviceCodeOperation = &operation{
 	command:    "cryptoserve approve-login CODE",
 	returnURL:  accountURL,
 	fields: func(_ *request, code string) ([]field, error) {
-		return []field{{Name: "code", Label: "Code shown by the client", Kind: textField, Required: true, Value: code}}, nil
+		return []field{deviceCodeField(code)}, nil
 	},
 	run: func(v *request, _ string, f formValues) (outcome, error) {
 		if f.text("code") == "" {
 			return outcome{}, &fieldError{"code", "is required"}
 		}
 
-		d, err := v.api.Device(v.ctx, f.text("code"))
-		switch {
-		case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrNoName):
-			return outcome{}, &fieldError{"code", "matches no pending login; check it, or start the login again"}
-		case err != nil:
-			return outcome{}, err
-		case d.State != "pending":
-			return outcome{}, &fieldError{"code", "belongs to a login that was already " + d.State}
-		}
-
-		http.Redirect(v.w, v.r, decideDeviceOperation.url(d.UserCode), http.StatusSeeOther) // #nosec G710 -- a page of the console
+		http.Redirect(v.w, v.r, devicePath+"?code="+url.QueryEscape(f.text("code")), http.StatusSeeOther) // #nosec G710 -- a page of the console
 		return outcome{sent: true}, nil
 	},
 }
@@ -55,17 +68,18 @@ var decideDeviceOperation = &operation{
 	button:     "Submit decision",
 	command:    "cryptoserve approve-login {}",
 	returnURL:  accountURL,
-	plan: func(v *request, code string) ([]string, error) {
+	review: func(v *request, code string) ([]section, string, error) {
 		d, err := v.api.Device(v.ctx, code)
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
 
-		return []string{
+		lines := []string{
 			"“" + d.Client + "” at " + d.Source + " requests a login with code " + d.UserCode +
 				". If you approve, that client can act with all of your permissions.",
 			"Approve only a login that you just started yourself. If someone sent you this code, deny the request.",
-		}, nil
+		}
+		return []section{{Text: lines}}, digest([]string{}), nil // a pending login never changes, so there is no plan to compare
 	},
 	fields: func(*request, string) ([]field, error) {
 		return []field{decisionField(choice{Value: "deny", Label: "Deny"})}, nil

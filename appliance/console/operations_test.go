@@ -21,7 +21,7 @@ func TestEveryOperationIsLinked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	linked := map[string]bool{decideDeviceOperation.name: true} // approve-sign-in redirects to it
+	linked := map[string]bool{decideDeviceOperation.name: true} // devicePage shows it
 	for _, path := range paths {
 		if strings.HasSuffix(path, "_test.go") {
 			continue
