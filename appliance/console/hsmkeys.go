@@ -66,6 +66,8 @@ var deleteOrphanOperation = &operation{
 			{Name: "foreign", Label: "Delete the object even if another cluster created it", Kind: checkboxField},
 		}, nil
 	},
+	// The console compares the plan, because the API accepts only one that was made for the label.
+	plan: func(v *request, _ string) ([]string, error) { return planEffects(v, "cluster.orphan-delete", "") },
 	run: func(v *request, _ string, f formValues) (outcome, error) {
 		orphan, err := v.api.DeleteOrphanedKey(v.ctx, f.text("label"), wire.DeleteOrphanedKeyRequest{Foreign: f.checked("foreign")})
 		return notDone("The nodes were asked to delete %s from their HSMs. It is listed until they have.", orphan.Label), err

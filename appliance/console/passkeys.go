@@ -260,11 +260,7 @@ var passkeyOperations = []*operation{
 				return outcome{}, err
 			}
 
-			err = v.api.RemovePasskeys(v.ctx, id)
-			if u.Passkeys == 0 {
-				return notDone("%s has no passkeys. Nothing changed.", u.Name), err
-			}
-			return done("Removed %s of %s.", plural(u.Passkeys, "passkey"), u.Name), err
+			return done("Removed %s of %s.", plural(u.Passkeys, "passkey"), u.Name), v.api.RemovePasskeys(v.ctx, id)
 		},
 	},
 }

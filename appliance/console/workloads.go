@@ -218,6 +218,8 @@ var workloadOperations = []*operation{
 		name: "remove-binding", permission: rbac.DeleteBinding, label: "Remove", title: "Remove a binding of {}",
 		planName: "binding.delete", command: "cryptoserve app unbind BINDING",
 		targetName: parentApplicationName, returnURL: parentApplicationURL,
+		// The console compares the plan, because the API call names only the binding, and the target also its application.
+		plan: func(v *request, target string) ([]string, error) { return planEffects(v, "binding.delete", target) },
 		run: func(v *request, target string, _ formValues) (outcome, error) {
 			_, binding, _ := strings.Cut(target, "/")
 			return done("The binding was removed on all nodes."), v.api.DeleteBinding(v.ctx, binding)
