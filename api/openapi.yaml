@@ -1638,7 +1638,7 @@ paths:
         - { name: action, in: query, description: "An action. Also matches the variants that a policy on it covers, such as batches and streams.", schema: { type: string } }
         - { name: context, in: query, schema: { type: string } }
         - { name: key_id, in: query, description: "A key version ID, or the name of a key.", schema: { type: string } }
-        - { name: result, in: query, description: "One of success, denied, failed or started. Also matches the items of a batch.", schema: { type: string } }
+        - { name: result, in: query, description: "One of success, denied, failed or started, or a kind of success: done, requested, approved, rejected, previewed or unchanged. Also matches the items of a batch.", schema: { type: string } }
         - { name: code, in: query, description: An error code. Also matches the items of a batch., schema: { type: string } }
         - { name: changes, in: query, description: "Selects operations that changed state. Combined with result, selects operations that could have changed state.", schema: { type: boolean } }
         - { name: missed, in: query, description: Selects changes made by others since the start of the caller's previous session., schema: { type: boolean } }
@@ -6860,7 +6860,8 @@ paths:
       operationId: replayPolicy
       summary: Replays audited requests against a draft policy
       description: >-
-        Reports which successful requests would have violated the policy, and how many cannot be evaluated because an
+        Replays the requests that succeeded or that a policy denied.
+        Reports which would have violated the policy, and how many cannot be evaluated because an
         input is no longer available. Attributes missing from the audit log, such as an application's team, use their
         current values. One call replays records for a few seconds, newest first, and returns a cursor for the rest.
       tags: [policies]
@@ -13893,7 +13894,7 @@ components:
           description: The evaluated requests that violate the policy, most frequent first.
           items:
             type: object
-            description: A group of successful requests that violate the policy.
+            description: A group of requests that violate the policy.
             additionalProperties: false
             required: [subject, action, context, calls, first, last]
             properties:
@@ -13942,6 +13943,7 @@ components:
         algorithm: { type: string, maxLength: 64, description: Overrides the context's algorithm. Required for named key operations. }
         expression: { type: string, maxLength: 4096, description: An unsaved CEL expression to test. It is treated as enforced. }
         bytes: { type: integer, minimum: 0, maximum: 2147483647 }
+        time: { type: string, format: date-time, maxLength: 40, description: When the operation would run. The default is the current time. }
     PolicyTestResponse:
       type: object
       additionalProperties: false

@@ -2215,9 +2215,10 @@ func (c *Client) CreatePolicy(ctx context.Context, req wire.CreatePolicyRequest)
 
 // ReplayPolicy replays audited requests against a draft policy.
 //
-// Reports which successful requests would have violated the policy, and how many cannot be evaluated because an
-// input is no longer available. Attributes missing from the audit log, such as an application's team, use their
-// current values. One call replays records for a few seconds, newest first, and returns a cursor for the rest.
+// Replays the requests that succeeded or that a policy denied. Reports which would have violated the policy, and
+// how many cannot be evaluated because an input is no longer available. Attributes missing from the audit log, such
+// as an application's team, use their current values. One call replays records for a few seconds, newest first, and
+// returns a cursor for the rest.
 //
 // To continue, pass Next as After, and merge the responses with Add.
 //

@@ -95,10 +95,18 @@ func (s *Server) deletePolicy(x *exchange) error {
 }
 
 func (s *Server) testPolicy(x *exchange, in *wire.PolicyTestRequest) error {
-	res, err := s.config.Engine.Policies.TestPolicy(x.r.Context(), &x.call, &policies.PolicyTrial{
+	trial := &policies.PolicyTrial{
 		Context: in.Context, Operation: in.Operation, Application: in.Application, Algorithm: in.Algorithm,
 		Expression: in.Expression, Bytes: in.Bytes,
-	})
+	}
+	if in.Time != "" {
+		var err error
+		if trial.Time, err = parseTime("time", in.Time); err != nil {
+			return err
+		}
+	}
+
+	res, err := s.config.Engine.Policies.TestPolicy(x.r.Context(), &x.call, trial)
 	if err != nil {
 		return err
 	}

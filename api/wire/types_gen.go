@@ -3893,7 +3893,7 @@ type PolicyReplayResponse struct {
 
 // UnmetCalls is used in PolicyReplayResponse.Unmet.
 //
-// A group of successful requests that violate the policy.
+// A group of requests that violate the policy.
 type UnmetCalls struct {
 	Subject string `json:"subject"`
 	// The application's current name. Absent if the application was deleted.
@@ -3930,6 +3930,8 @@ type PolicyTestRequest struct {
 	// An unsaved CEL expression to test. It is treated as enforced.
 	Expression string `json:"expression,omitempty"`
 	Bytes      int    `json:"bytes,omitzero"`
+	// When the operation would run. The default is the current time. An RFC 3339 time.
+	Time string `json:"time,omitempty"`
 }
 
 // PolicyTestResponse is the response of POST /api/v1/policies/test.

@@ -251,6 +251,7 @@ func (a *app) policyTestCommand() *cobra.Command {
 	flags.StringVar(&req.Algorithm, "algorithm", "", "`name` of an algorithm that overrides the context's default")
 	flags.StringVar(&req.Expression, "expression", "", "unsaved `CEL` expression to evaluate")
 	flags.IntVar(&req.Bytes, "bytes", 0, "data `size` in bytes")
+	flags.StringVar(&req.Time, "time", "", "RFC 3339 `time` of the operation (default: now)")
 	markRequired(cmd, "context", "operation")
 	return cmd
 }

@@ -175,7 +175,7 @@ func (c *Set) Check(row algs.Row, size int, clock func() time.Time, r *audit.Rec
 }
 
 // IsDenial reports whether err was caused by an enforced policy.
-func IsDenial(err error) bool { return fault.CauseOf(err) == causePolicy }
+func IsDenial(err error) bool { return fault.CauseOf(err) == CausePolicy }
 
 // PolicyIdentity returns the policy variables that describe an application, which may be nil.
 func PolicyIdentity(app *entity.Application) rules.Identity {

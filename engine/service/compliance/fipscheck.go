@@ -205,8 +205,8 @@ func (s *Service) checkTenantsForFIPS(
 func (s *Service) objectingPolicies(enabled []*policyeval.Compiled, c *entity.Context, other algs.Row) (names []string) {
 	var before, after policies.PolicyVerdict
 	own, _ := algs.Lookup(c.Algorithm)
-	s.policies.EvaluateEach(&before, enabled, c, nil, rbac.Encrypt, keys.Protect, own, 0)
-	s.policies.EvaluateEach(&after, enabled, c, nil, rbac.Encrypt, keys.Protect, other, 0)
+	s.policies.EvaluateEach(&before, enabled, c, nil, rbac.Encrypt, keys.Protect, own, 0, s.base.Now())
+	s.policies.EvaluateEach(&after, enabled, c, nil, rbac.Encrypt, keys.Protect, other, 0, s.base.Now())
 	for _, d := range after.Decisions {
 		metBefore := slices.ContainsFunc(before.Decisions, func(b policies.PolicyDecision) bool { return b.Policy == d.Policy && b.Met })
 		if !d.Met && metBefore && d.Enforcement == entity.EnforceAll {

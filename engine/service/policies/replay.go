@@ -31,7 +31,7 @@ type PolicyReplay struct {
 	BeforeSaving bool
 }
 
-// UnmetCalls is a group of past successful calls that would violate the proposed policy. All calls in a group have the
+// UnmetCalls is a group of past calls that would violate the proposed policy. All calls in a group have the
 // same subject, action and context.
 type UnmetCalls struct {
 	Subject, Name   string // Name is empty if the application was deleted
@@ -59,9 +59,9 @@ type ReplayedPolicy struct {
 	Missing  []auditquery.NodeResult
 }
 
-// ReplayPolicy evaluates a proposed policy against past successful calls, newest first, as if the policy had been
-// enforced. It uses the same evaluation code as live operations. For rule inputs that the audit log does not record,
-// such as an application's team, it uses the current values.
+// ReplayPolicy evaluates a proposed policy against past calls that succeeded or that a policy denied, newest first, as if
+// the policy had been enforced. It uses the same evaluation code as live operations. For rule inputs that the audit log
+// does not record, such as an application's team, it uses the current values.
 func (s *Service) ReplayPolicy(ctx context.Context, c *usecase.Call, in *PolicyReplay) (*ReplayedPolicy, error) {
 	r := c.Begin(rbac.ReplayPolicy)
 	r.Resource = in.Expression
@@ -101,6 +101,7 @@ func (s *Service) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyR
 	}
 	replay := &policyReplayer{policy: p, rule: rule, decoder: newUseDecoder(tenant), unmet: map[[3]string]*UnmetCalls{},
 		missing: map[string]int{}}
+	replay.decoder.withDenied = !in.BeforeSaving
 	for _, policy := range s.policyCache.ForTenant(id, tenant, epoch) {
 		// Saving the same rule again needs no warning, but a correction that still denies the requests does.
 		keepsRule := in.BeforeSaving && policy.Expression == in.Expression
@@ -108,7 +109,10 @@ func (s *Service) replayPolicy(ctx context.Context, c *usecase.Call, in *PolicyR
 			replay.saved = append(replay.saved, policy)
 		}
 	}
-	q := audit.Query{From: from, To: in.To, Actions: PolicyOperations(), Result: audit.Success.String()}
+	q := audit.Query{From: from, To: in.To, Actions: PolicyOperations()}
+	if in.BeforeSaving { // it warns only of breaking what works
+		q.Result = audit.Success.String()
+	}
 	if len(in.Contexts) == 1 { // the audit log is indexed by context
 		q.Context = in.Contexts[0]
 	}

@@ -50,15 +50,25 @@ type useDecoder struct {
 	tenant              usecase.TenantView
 	inputs              map[loggedUseKey]*loggedInput
 	algorithmsByVersion map[string][]algs.Row // by key version ID
+	withDenied          bool                  // also decode the calls and batch items that a policy denied
 }
 
 func newUseDecoder(tenant usecase.TenantView) *useDecoder {
-	return &useDecoder{tenant, map[loggedUseKey]*loggedInput{}, map[string][]algs.Row{}}
+	return &useDecoder{tenant: tenant, inputs: map[loggedUseKey]*loggedInput{}, algorithmsByVersion: map[string][]algs.Row{}}
 }
 
-// usesOf returns the key uses of a successful call. Each inner slice holds uses that are allowed or denied together,
+// replays reports whether a call or batch item with the given error code and cause counts.
+func (p *useDecoder) replays(code, cause any) bool {
+	return code == "" || p.withDenied && cause == string(policyeval.CausePolicy)
+}
+
+// usesOf returns the key uses of a call. Each inner slice holds uses that are allowed or denied together,
 // such as the decryption and encryption of a rewrap. A batch has one inner slice per item.
 func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
+	if r.Result == audit.Started.String() || !p.replays(r.Code, r.Cause) {
+		return nil
+	}
+
 	action := rbac.Action(r.Action)
 	class, algorithms := rbac.ClassOf(action), p.algorithmsOf(r)
 	switch action {
@@ -77,7 +87,8 @@ func (p *useDecoder) usesOf(r *audit.Entry) [][]loggedUse {
 			return p.usesOfItems(r, action)
 		}
 		size := r.In
-		if action == rbac.DecryptStream && size == 0 { // older releases omitted the size if the caller did not declare it
+		// Older releases omitted a stream's size if the caller did not declare it, and a denial can precede the data.
+		if size == 0 && (action == rbac.DecryptStream || r.Code != "") {
 			size = policyeval.SizeUnknown
 		}
 		return [][]loggedUse{{p.use(r, action, class, algorithms, size)}}
@@ -92,7 +103,7 @@ func (p *useDecoder) usesOfItems(r *audit.Entry, action rbac.Action) (all [][]lo
 		action = action.OnNamedKey()
 	}
 	for _, item := range r.Items {
-		size, keyID, ok := parseBatchItem(r, item)
+		size, keyID, ok := p.parseBatchItem(r, item)
 		switch {
 		case !ok:
 		case action == rbac.RewrapBatch && namedKey: // all versions have the same algorithm
@@ -123,9 +134,11 @@ func (p *useDecoder) use(
 	return loggedUse{p.input(loggedUseKey{r.Subject, r.Context, action, class}), action, class, algorithms, size}
 }
 
-// parseBatchItem parses one entry of the items field of a batch's audit record. ok is false if that batch item failed.
-func parseBatchItem(r *audit.Entry, item []any) (size int64, keyID string, ok bool) {
-	if len(item) == 0 || len(item) > 2 && item[2] != "" {
+// parseBatchItem parses one entry of the items field of a batch's audit record. ok is false if the item does not count.
+func (p *useDecoder) parseBatchItem(r *audit.Entry, item []any) (size int64, keyID string, ok bool) {
+	fields := [4]any{2: "", 3: ""} // in, out, code, cause
+	copy(fields[:], item)
+	if len(item) == 0 || !p.replays(fields[2], fields[3]) {
 		return 0, "", false
 	}
 	n, ok := item[0].(float64)

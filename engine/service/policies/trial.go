@@ -1,8 +1,10 @@
 package policies
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/access/rules"
@@ -23,6 +25,7 @@ type PolicyTrial struct {
 	Algorithm   string // defaults to the algorithm used with the context key
 	Expression  string // optional unsaved rule, treated as enforced
 	Bytes       int
+	Time        time.Time // defaults to the current time
 }
 
 // PolicyDecision is the result of one policy. Error is set if its rule could not be evaluated, which counts as a
@@ -114,7 +117,7 @@ func (s *Service) runPolicyTrial(ctx context.Context, tenantID string, in *Polic
 			Tenant: tenantID, Name: trialPolicyName, Expression: in.Expression, Status: entity.Enabled,
 		}))
 	}
-	s.EvaluateEach(&out, policies, record, app, action, class, row, in.Bytes)
+	s.EvaluateEach(&out, policies, record, app, action, class, row, in.Bytes, cmp.Or(in.Time, s.now()))
 	out.Allowed = out.Allowed && out.Reason == ""
 	return out, nil
 }
@@ -123,14 +126,14 @@ func (s *Service) runPolicyTrial(ctx context.Context, tenantID string, in *Polic
 func (s *Service) EvaluateEach(
 	out *PolicyVerdict, policies []*policyeval.Compiled, context *entity.Context, app *entity.Application,
 	action rbac.Action,
-	class keys.Class, row algs.Row, size int,
+	class keys.Class, row algs.Row, size int, at time.Time,
 ) {
 	c := policyeval.NewSet(policies, context, app, action, class)
 	if c == nil {
 		return
 	}
 	in := c.Input
-	in.Algorithm, in.Bytes, in.Time = rules.AlgorithmOf(row), int64(size), s.now()
+	in.Algorithm, in.Bytes, in.Time = rules.AlgorithmOf(row), int64(size), at
 	var all policyeval.Result
 	for _, policy := range slices.Concat(c.Static, c.Dynamic) {
 		d := PolicyDecision{Policy: policy.Name, Enforcement: policy.Enforcement}

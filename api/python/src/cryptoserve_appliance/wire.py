@@ -2449,6 +2449,7 @@ class PolicyTestRequest(TypedDict):
     algorithm: NotRequired[str]
     expression: NotRequired[str]
     bytes: NotRequired[int]
+    time: NotRequired[str]
 
 
 class PolicyTestResponseDecisions(TypedDict):

@@ -428,6 +428,7 @@ var maxLengths = map[reflect.Type]map[string]int{
 		"context":     128,
 		"expression":  4096,
 		"operation":   64,
+		"time":        40,
 	},
 	reflect.TypeFor[wire.PrefixGrant](): {
 		"pattern": 129,
