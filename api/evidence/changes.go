@@ -152,7 +152,7 @@ func (l *ChangeLog) add(r *wire.AuditRecord) error {
 		n.newHistory = append(n.newHistory, r)
 	}
 	mutating := rbac.Action(r.Action).Mutating()
-	tookEffect := r.Result == audit.Success.String() && !audit.MeansNoEffect(r.Cause)
+	tookEffect := r.Result == audit.Success.String() && !OutcomeOf(r).WroteNothing()
 	request := r.RequestID + " " + r.Action
 	delete(n.started, request)
 	key := valuesKey{r.RequestID, r.Action, r.CommitIndex}

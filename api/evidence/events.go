@@ -74,14 +74,14 @@ func (k *eventTable) includes(act string) bool {
 // also listed under that operation's action.
 func recordActions(r *wire.AuditRecord) []string {
 	switch {
-	case r.Cause == "approval-asked":
+	case OutcomeOf(r) == audit.OutcomeRequested:
 		return []string{r.Action, approvalRequested}
 	case r.Action == string(rbac.DecideApproval):
 		act, _, _ := strings.Cut(r.Cause, ",")
 		return []string{r.Action, act}
 	case onlyValues(r):
 		return []string{r.Action, r.Cause}
-	case r.Cause == "plan": // a preview changes nothing
+	case OutcomeOf(r) == audit.OutcomePreviewed:
 		return nil
 	default:
 		return []string{r.Action}

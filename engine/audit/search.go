@@ -40,6 +40,8 @@ type Query struct {
 	KeyID     string `json:"key_id,omitempty"` // also matches the resource and batch items
 	Result    string `json:"result,omitempty"` // denied and failed also match batches with failed items
 	Code      string `json:"code,omitempty"`   // also matches batch items
+	// Outcomes selects records by Classify. Nodes of an older release ignore it.
+	Outcomes []Outcome `json:"outcomes,omitempty"`
 	// KeyVersions are further key IDs that satisfy the KeyID filter. Mentions selects the records that contain a text
 	// in any field.
 	KeyVersions []string `json:"key_versions,omitempty"`

@@ -56,6 +56,9 @@ func filtersOf(q *Query) (list []filter) {
 	} else {
 		add(q.Result, equals(inResult, "result"))
 	}
+	if len(q.Outcomes) > 0 {
+		list = append(list, outcomeFilter(q.Outcomes))
+	}
 	if !q.Appliance {
 		add(q.Tenant, equals(inTenant, "tenant"))
 	}

@@ -76,7 +76,26 @@ func (b *Base) ChangeWithApproval(
 }
 
 // CauseApprovalAsked is the audit cause of an operation that only created an approval request.
-const CauseApprovalAsked = "approval-asked"
+const CauseApprovalAsked = audit.CauseApprovalAsked
+
+// StoredRequest notes that the operation has stored a request for a second approver. The error that tells the caller so
+// is then not audited as a denial.
+func (c *Call) StoredRequest() { c.storedRequest = true }
+
+// markRequest turns the outcome record of an operation that called StoredRequest into that of a request.
+func (c *Call) markRequest(r *audit.Record) {
+	stored := c.storedRequest
+	c.storedRequest = false
+	if !stored || r.Code != fault.Forbidden.Code() {
+		return
+	}
+
+	r.Result = audit.Success
+	r.Code = ""
+	if audit.Classify(r.Action, r.Result.String(), r.Cause) != audit.OutcomeRequested {
+		r.Cause = strings.TrimSuffix(CauseApprovalAsked+", "+r.Cause, ", ")
+	}
+}
 
 // NewApproval returns a user's request to execute cmd once the given number of other users have approved it.
 func (b *Base) NewApproval(

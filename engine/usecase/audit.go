@@ -21,6 +21,7 @@ func (b *Base) Finish(call *Call, record *audit.Record, err error) error {
 	}
 
 	record.Result, record.Code = auditResult(err)
+	call.markRequest(record)
 	if err != nil && record.Cause == "" {
 		record.Cause = string(fault.CauseOf(err))
 	}

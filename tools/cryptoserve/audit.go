@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cryptoserve/api/evidence"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/audit"
 )
 
 // auditCommand queries the audit logs of all nodes through the API. 'cryptoserved audit' reads one node's files.
@@ -67,7 +69,8 @@ missing from the result, a note on standard error gives the reason.`,
 	f.BoolVar(&q.ExactAction, "exact-action", false, "match only the action itself, without its variants")
 	f.StringVar(&q.Context, "context", "", "filter by context name")
 	f.StringVar(&q.KeyID, "key-id", "", "filter by key version ID or key name")
-	f.StringVar(&q.Result, "result", "", "filter by result: success, denied, failed or started")
+	f.StringVar(&q.Result, "result", "", "filter by result: success, denied, failed or started, or a kind of success: "+
+		"done, requested, approved, rejected, previewed or unchanged")
 	f.StringVar(&q.Code, "code", "", "filter by error code, such as decrypt-failed")
 	f.BoolVar(&q.Changes, "changes", false, "show only changes, omitting reads and cryptographic operations")
 	f.BoolVar(&q.Missed, "missed", false, "show only changes by other users since your previous login")
@@ -83,14 +86,7 @@ func (a *app) printAudit(found *wire.AuditResponse) error {
 	view := table{{"TIME", "SUBJECT", "ACTION", "RESOURCE", "RESULT", "SOURCE", "RECEIPT"}}
 	for i := range found.Records {
 		r := &found.Records[i]
-		result := r.Result
-		if r.Code != "" {
-			result += " (" + r.Code + ")"
-		}
-		if n := r.FailedItems(); n > 0 {
-			result = fmt.Sprintf("%d of %d items failed", n, len(r.Items))
-		}
-		view = append(view, []any{r.Time, r.Subject, r.Action, r.About(), result, r.Source, r.Receipt()})
+		view = append(view, []any{r.Time, r.Subject, r.Action, r.About(), auditResult(r), r.Source, r.Receipt()})
 	}
 	write := func(w io.Writer) error { return writeWithChanges(w, view, found.Records) }
 	if err := a.show(&streamSink{out: a.stdout}, found, write); err != nil {
@@ -117,6 +113,20 @@ func (a *app) printAudit(found *wire.AuditResponse) error {
 		}
 	}
 	return nil
+}
+
+// auditResult returns the RESULT column of a record. Only an operation that took effect is a plain success.
+func auditResult(r *wire.AuditRecord) string {
+	outcome, label := evidence.DescribeOutcome(r)
+
+	switch {
+	case outcome == audit.OutcomeDone:
+		return r.Result
+	case r.Code != "" && r.FailedItems() == 0:
+		return r.Result + " (" + r.Code + ")"
+	default:
+		return label
+	}
 }
 
 // writeWithChanges writes a table that has a header and one row per record. Below each row, it lists the record's old

@@ -26,8 +26,9 @@ const lookupTimeout = searchTimeout / 4
 func (w *SearchRequest) checkFilters() error {
 	results := []string{audit.Success.String(), audit.Denied.String(), audit.Failed.String(), audit.Started.String()}
 	switch known := slices.Contains(rbac.All(), rbac.Action(w.Action)); {
-	case w.Result != "" && !slices.Contains(results, w.Result):
-		return fault.BadField("result", "must be success, denied, failed or started")
+	case w.Result != "" && !slices.Contains(results, w.Result) && !isSuccessOutcome(w.Result):
+		return fault.BadField("result", "must be success, denied, failed, started, done, requested, approved, rejected, "+
+			"previewed or unchanged")
 	case w.Code != "" && !slices.ContainsFunc(fault.Kinds(), func(k fault.Kind) bool { return k.Code() == w.Code }):
 		return fault.BadField("code", "must be an error code, such as forbidden or decrypt-failed")
 	case w.Code != "" && w.Result == audit.Started.String():
@@ -48,6 +49,21 @@ func (w *SearchRequest) checkFilters() error {
 		return fault.BadField("action", "is not a change, so it cannot be combined with 'changes' or 'missed'")
 	}
 	return nil
+}
+
+func isSuccessOutcome(result string) bool {
+	return slices.Contains(audit.SuccessOutcomes(), audit.Outcome(result))
+}
+
+// selectOutcomes narrows a search for successful records to the outcome in q.Result, or to writes.
+func selectOutcomes(q *audit.Query, onlyChanges bool) {
+	switch {
+	case isSuccessOutcome(q.Result):
+		q.Outcomes = []audit.Outcome{audit.Outcome(q.Result)}
+		q.Result = audit.Success.String()
+	case onlyChanges && q.Result == audit.Success.String():
+		q.Outcomes = slices.DeleteFunc(audit.SuccessOutcomes(), audit.Outcome.WroteNothing)
+	}
 }
 
 // coverVariants extends the action of q to all actions that a policy on it covers. None of these is a change, so

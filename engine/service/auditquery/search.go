@@ -173,6 +173,7 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 			q.Result = cmp.Or(q.Result, audit.Success.String())
 		}
 	}
+	selectOutcomes(&q, req.Changes || req.Missed)
 	if req.Category != "" {
 		q.Actions = categories[req.Category]
 	}

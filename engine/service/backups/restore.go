@@ -111,7 +111,7 @@ func (s *Service) restore(ctx context.Context, c *usecase.Call, dest *BackupTarg
 	run.ID += in.runSuffix(report.Recovers)
 	user, err := s.base.AuthorizeUser(c, rbac.RestoreBackup)
 	if err == nil {
-		err = s.requireRestoreApproval(ctx, user, run, &in)
+		err = s.requireRestoreApproval(ctx, c, user, run, &in)
 	}
 	if err != nil {
 		return nil, err
@@ -292,7 +292,7 @@ func UnfinishedRestore(view usecase.View) []nodes.Notice {
 // Otherwise it records the request for a second approver and returns an error. It updates the caller and the
 // approvers in the options, because a request may have arrived since the plan.
 func (s *Service) requireRestoreApproval(
-	ctx context.Context, u *entity.User, run *entity.BackupRun, in *RestoreSpec,
+	ctx context.Context, c *usecase.Call, u *entity.User, run *entity.BackupRun, in *RestoreSpec,
 ) error {
 	view := s.store.View()
 	p := nodes.DualControl(view, run.At)
@@ -322,6 +322,7 @@ func (s *Service) requireRestoreApproval(
 	run.Asked = &entity.AskedRestore{
 		Force: in.Force, NewCluster: in.NewCluster, IgnoreProblems: in.IgnoreProblems, UseBackupKeys: in.chosenKeys(),
 	}
+	c.StoredRequest()
 	return s.finishRun(ctx, run, nodes.SecondApproverError(p, u, "restoring a backup", u.Name+" has requested it, and another "+
 		"operator must run the same command within 24 hours."))
 }

@@ -181,7 +181,7 @@ func (s *Service) DismissBackup(ctx context.Context, c *usecase.Call, id, reason
 		c.Changed(audit.Change{Object: "backup", ID: id, Field: "reason", New: redact.Text(reason)})
 
 		var waiting error
-		err := s.editReview(ctx, func(review *entity.BackupReview) { waiting = s.dismiss(review, id, user) })
+		err := s.editReview(ctx, func(review *entity.BackupReview) { waiting = s.dismiss(c, review, id, user) })
 		if err = cmp.Or(err, waiting); err == nil {
 			s.log.Warn("dismissed backup", "backup", id, "reason", reason, "request", c.RequestID)
 		}
@@ -195,7 +195,7 @@ func (s *Service) dismissible(id string) bool {
 }
 
 // dismiss applies a dismissal to the review. If that needs a second approver, it adds the request and returns an error.
-func (s *Service) dismiss(review *entity.BackupReview, id string, user *entity.User) error {
+func (s *Service) dismiss(c *usecase.Call, review *entity.BackupReview, id string, user *entity.User) error {
 	view, now := s.store.View(), s.now().UnixMilli()
 	p := nodes.DualControl(view, now)
 	if err := usecase.RequireParticipant(p, user); err != nil {
@@ -214,6 +214,7 @@ func (s *Service) dismiss(review *entity.BackupReview, id string, user *entity.U
 		}
 
 		review.Requests = append(review.Requests, entity.DismissalRequest{ID: id, By: user.ID, At: now})
+		c.StoredRequest()
 		return nodes.SecondApproverError(p, user, "dismissing a backup", user.Name+" has requested it, and another "+
 			"operator must run the same command within 24 hours.")
 	}

@@ -63,6 +63,7 @@ func RequireSecondOperator(
 		return err
 	}
 	r.Cause = CauseAsked
+	c.StoredRequest()
 	return SecondApproverError(control, by, request.What, by.Name+" has requested it, and another operator must run the "+
 		"same command or 'cryptoserve approval approve "+request.ID+"' within 24 hours.")
 }

@@ -111,6 +111,7 @@ func (s *Service) DecideApproval(ctx context.Context, c *usecase.Call, id string
 				return nil, err
 			}
 		}
+		nameAffected(&r, s.store.View().Tenant(found.Tenant), found)
 		if v := adoptedVersion(found); v != nil { // the tenant's audit log must show which key pair was approved
 			k, _ := keys.ParseAdopted(v.Wrapped)
 			r.Resource, r.KeyID = id+" "+usecase.AdoptionResource(v.KeyName, k.Store, k.URI), v.ID
@@ -144,6 +145,9 @@ func (s *Service) CancelApproval(ctx context.Context, c *usecase.Call, id string
 			if a := view.Tenant(t.ID).Approval(id); a != nil && user != nil && (a.Requester == user.ID || t.ID == user.Tenant) {
 				tenant = t.ID
 				c.Affect(tenant)
+				if tenant == user.Tenant {
+					nameAffected(&r, view.Tenant(tenant), a)
+				}
 				return command.CancelApproval{Tenant: t.ID, ID: id, User: user.ID, At: s.now().UnixMilli()}, nil
 			}
 		}
