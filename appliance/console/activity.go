@@ -103,7 +103,7 @@ func (s *series) chart(minutes []wire.Minute, first time.Time) chart {
 		Title: s.title, Unit: s.unit, Latest: s.format(values[chartMinutes-2]), Peak: s.format(peak),
 		Period: "60 min", HalfPeriod: "30 min", Ticks: axisTicks(top),
 		Bars: bars(values[:], top, func(slot int) string {
-			return first.Add(time.Duration(slot)*time.Minute).UTC().Format("15:04 MST") + ": " + s.format(values[slot])
+			return timeCell(first.Add(time.Duration(slot)*time.Minute).Format(time.RFC3339)).Text + ": " + s.format(values[slot])
 		}),
 	}
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"cryptoserve/api/wire"
@@ -54,7 +55,7 @@ func approvalPage(v *request) (*page, error) {
 	if a.State == "pending" {
 		if a.Requester == v.user.User.ID {
 			p.Buttons = v.buttons(a.ID, "cancel-approval")
-		} else {
+		} else if !slices.ContainsFunc(a.Decisions, func(d wire.ApprovalDecision) bool { return d.User == v.user.User.ID }) {
 			p.Buttons = v.buttons(a.ID, "decide-approval")
 		}
 	}
@@ -163,28 +164,62 @@ func (f formValues) decision(alternative string) (approve bool, err error) {
 
 var approvalOperations = []*operation{
 	{
-		name: "decide-approval", permission: rbac.DecideApproval, label: "Submit decision", title: "Approve or reject the request", returnURL: approvalURL,
-		planName: "approval.decide", review: reviewApproval,
-		command: "cryptoserve approval approve {}\n# or\ncryptoserve approval reject {}", notice: "Your decision was recorded.",
+		name:       "decide-approval",
+		permission: rbac.DecideApproval,
+		label:      "Submit decision",
+		title:      "Approve or reject the request",
+		returnURL:  approvalURL,
+		planName:   "approval.decide",
+		review:     reviewApproval,
+		command:    "cryptoserve approval approve {}\n# or\ncryptoserve approval reject {}",
 		fields: func(*request, string) ([]field, error) {
 			return []field{decisionField(choice{Value: "reject", Label: "Reject"}), reasonField(false)}, nil
 		},
-		run: func(v *request, id string, f formValues) (outcome, error) {
-			approve, err := f.decision("reject")
-			if err == nil {
-				_, err = v.api.Decide(v.ctx, id, approve, f.text("reason"))
-			}
-			return outcome{}, err
-		},
+		run: decideApproval,
 	},
 	{
-		name: "cancel-approval", permission: rbac.CancelApproval, label: "Withdraw", title: "Withdraw your request", returnURL: approvalURL, plan: approvalText,
-		command: "cryptoserve approval cancel {}", notice: "The request was withdrawn. No changes were made.",
+		name:       "cancel-approval",
+		permission: rbac.CancelApproval,
+		label:      "Withdraw",
+		title:      "Withdraw your request",
+		returnURL:  approvalURL,
+		plan:       approvalText,
+		command:    "cryptoserve approval cancel {}",
 		run: func(v *request, id string, _ formValues) (outcome, error) {
-			_, err := v.api.CancelApproval(v.ctx, id)
-			return outcome{}, err
+			a, err := v.api.CancelApproval(v.ctx, id)
+			return notDone("The request for %s %s was withdrawn. No changes were made.", a.Act, a.Resource), err
 		},
 	},
+}
+
+func decideApproval(v *request, id string, f formValues) (outcome, error) {
+	approve, err := f.decision("reject")
+	if err != nil {
+		return outcome{}, err
+	}
+
+	a, err := v.api.Decide(v.ctx, id, approve, f.text("reason"))
+	return decisionOutcome(&a), err
+}
+
+// decisionOutcome reports the state of a request after a decision.
+func decisionOutcome(a *wire.Approval) outcome {
+	operation := a.Act + " " + a.Resource
+
+	switch a.State {
+	case "executed":
+		return done("Your approval was recorded, and %s was executed.", operation)
+	case "pending":
+		missing := plural(a.Required-len(a.Decisions), "more approval")
+		return notDone("Your approval was recorded. No changes have been made yet: the request needs %s.", missing)
+	case "rejected":
+		return notDone("The request for %s was rejected. No changes were made.", operation)
+	case "failed":
+		return outcome{notice: notice{"bad", "Your approval was recorded, but the operation failed, because its target or " +
+			"the requester's permissions have changed. No changes were made."}}
+	default:
+		return notDone("The request is %s. No changes were made.", a.State)
+	}
 }
 
 // unmetRuleSections warns of approval rules that cannot be met, after a change that has no preview.

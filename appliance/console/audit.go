@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/evidence"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
@@ -30,8 +31,9 @@ func auditPage(v *request) (*page, error) {
 
 	found, rows, err := selection.searchPage(search, q)
 	if err != nil {
-		if why := v.formAlert(err); why != nil && keepsForm(err) != 0 {
-			v.console.render(v, keepsForm(err), &page{Title: "Audit log", Alert: why, Sections: []section{{Form: f.form(v)}}})
+		form := f.form(v)
+		if why := v.formAlert(err, slices.Concat(form.Fields, form.Advanced)...); why != nil && keepsForm(err) != 0 {
+			v.console.render(v, keepsForm(err), &page{Title: "Audit log", Alert: why, Sections: []section{{Form: form}}})
 			return nil, nil //nolint:nilnil // the response has been written
 		}
 		return nil, err
@@ -119,13 +121,23 @@ func linkable(v *request, r *wire.AuditRecord) bool {
 		r.Tenant == v.user.TenantID && v.can(rbac.ListContexts)
 }
 
+// concernsRequest reports whether a record's resource is an approval request. Its key ID is then the request's target.
+func concernsRequest(r *wire.AuditRecord) bool {
+	action := rbac.Action(r.Action)
+	return action == rbac.DecideApproval || action == rbac.CancelApproval
+}
+
 // resourceCell shows the object of an audit record, linked to its page if its kind is known.
 func resourceCell(v *request, names map[string]string, r *wire.AuditRecord) cell {
 	action, c := rbac.Action(r.Action), text(resourceOf(r))
+	if concernsRequest(r) {
+		c.Note = cmp.Or(r.KeyID, r.Context)
+	}
+
 	switch {
-	case c.Text == "" || !linkable(v, r):
-	case names[c.Text] != "":
+	case isSubjectID(c.Text) && r.Tenant == v.user.TenantID:
 		return subjectCell(v, names, c.Text)
+	case c.Text == "" || !linkable(v, r):
 	case action == rbac.ReadSecret || action == rbac.WriteSecret:
 		return v.secretLink(c.Text)
 	case slices.Contains([]rbac.Action{rbac.KMIPCreate, rbac.KMIPRegister, rbac.KMIPGet, rbac.KMIPEncrypt, rbac.KMIPDecrypt}, action):
@@ -156,7 +168,12 @@ func objectFacts(v *request, names map[string]string, r *wire.AuditRecord) []fac
 			version.URL = versionURL(r.KeyID)
 		}
 	}
-	return slices.DeleteFunc([]fact{{"Resource", resource}, {"Context", context}, {"Key version", version}},
+
+	versionLabel := "Key version"
+	if concernsRequest(r) {
+		versionLabel = "Affects"
+	}
+	return slices.DeleteFunc([]fact{{"Resource", resource}, {"Context", context}, {versionLabel, version}},
 		func(f fact) bool { return f.Value.Text == "" })
 }
 
@@ -181,21 +198,19 @@ func missingLogAlerts(v *request, missing []wire.AuditMissing) (alerts []alert) 
 	return alerts
 }
 
+// outcomeLevels maps the outcomes of audit records to the levels that determine their color.
+var outcomeLevels = map[audit.Outcome]string{
+	audit.OutcomeDone:      "good",
+	audit.OutcomeApproved:  "good",
+	audit.OutcomeRequested: "notice",
+	audit.OutcomeRejected:  "warn",
+	"denied":               "warn",
+	"failed":               "bad",
+}
+
 func resultCell(r *wire.AuditRecord) cell {
-	level := map[string]string{"success": "good", "denied": "warn", "failed": "bad"}[r.Result]
-	if level == "" {
-		level = "quiet"
-	}
-	if n := r.FailedItems(); n > 0 {
-		return cell{Text: fmt.Sprintf("%d of %d items failed", n, len(r.Items)), State: "warn"}
-	}
-	if r.Code != "" {
-		return cell{Text: r.Result + ": " + r.Code, State: level}
-	}
-	if r.Result == "success" && audit.MeansNoEffect(r.Cause) {
-		return cell{Text: r.Result + ": " + r.Cause, State: "quiet"}
-	}
-	return cell{Text: r.Result, State: level}
+	outcome, label := evidence.DescribeOutcome(r)
+	return cell{Text: label, State: cmp.Or(outcomeLevels[outcome], "quiet")}
 }
 
 // recordPage shows one audit record. The record is identified by its receipt, a reference that the API returns with the
@@ -240,12 +255,23 @@ func recordPage(v *request) (*page, error) {
 	}
 	return &page{
 		Title: r.Action, Parent: &link{Text: "Audit log", URL: pageURL("audit")},
-		Sections: append(sections, section{Code: &code{Label: "Receipt", Text: r.Receipt()}, Buttons: []link{
-			{Text: "Download inclusion proof", URL: pageURL("audit", "proof") + "?receipt=" + url.QueryEscape(r.Receipt())},
-			{Text: "Records of this request", URL: pageURL("audit") + "?request_id=" + url.QueryEscape(r.RequestID)},
-			{Text: "Records of this subject", URL: pageURL("audit") + "?subject=" + url.QueryEscape(r.Subject)},
-		}}),
+		Sections: append(sections, section{Code: &code{Label: "Receipt", Text: r.Receipt()}, Buttons: recordLinks(r)}),
 	}, nil
+}
+
+// recordLinks omits a search whose term the record lacks, because that would list the whole log.
+func recordLinks(r *wire.AuditRecord) []link {
+	links := []link{{Text: "Download inclusion proof", URL: pageURL("audit", "proof") + "?receipt=" + url.QueryEscape(r.Receipt())}}
+
+	for _, search := range []struct{ text, parameter, value string }{
+		{"Records of this request", "request_id", r.RequestID},
+		{"Records of this subject", "subject", r.Subject},
+	} {
+		if search.value != "" {
+			links = append(links, link{Text: search.text, URL: pageURL("audit") + "?" + recordsOf(search.parameter, search.value).Encode()})
+		}
+	}
+	return links
 }
 
 // evidenceSection shows how to export an evidence pack, for the last full quarter and the time since.

@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/audit"
 )
 
 // auditRanges are the time presets of the audit log, selected by the query parameter "range".
@@ -74,7 +75,7 @@ func parseAuditFilter(query url.Values) auditFilter {
 // recordsOf returns a filter with one parameter.
 func recordsOf(name, value string) auditFilter { return auditFilter{url.Values{name: {value}}} }
 
-// query returns the API query for the filter. A time range preset overrides the "from" parameter.
+// query returns the API query for the filter. A time range preset and the "from" parameter both apply.
 func (f auditFilter) query(now time.Time) wire.AuditQuery {
 	q := wire.AuditQuery{
 		From: timeParameter(f.Get("from")), To: timeParameter(f.Get("to")), RequestID: f.Get("request_id"), Receipt: f.Get("receipt"),
@@ -87,11 +88,23 @@ func (f auditFilter) query(now time.Time) wire.AuditQuery {
 	}
 	for _, r := range auditRanges {
 		if r.value == f.Get("range") {
-			q.From = now.Add(-r.length).UTC().Format(time.RFC3339)
+			q.From = laterStart(q.From, now.Add(-r.length))
 		}
 	}
 	return q
 }
+
+// laterStart returns the later of two starts of a period. It returns invalid text as it is, for the API to reject.
+func laterStart(from string, preset time.Time) string {
+	at, err := time.Parse(time.RFC3339, from)
+	if from == "" || err == nil && at.Before(preset) {
+		return preset.UTC().Format(time.RFC3339)
+	}
+	return from
+}
+
+// localDateHelp explains a field.LocalDate.
+const localDateHelp = "A date is in the time zone in which the console shows times."
 
 // timeParameter converts a date to the start of that day in UTC, as the CLI does. The API validates any other text.
 // With JavaScript, the browser has already converted the date of a field.LocalDate.
@@ -138,14 +151,13 @@ func (f auditFilter) form(v *request) *formSpec {
 	for _, r := range auditRanges {
 		ranges = append(ranges, choice{Value: r.value, Label: r.label, Selected: r.value == f.Get("range")})
 	}
-	results := append([]choice{{Label: "All"}}, choices(nil, "success", "denied", "failed", resultStarted)...)
 	form := &formSpec{Get: true, Button: "Apply filters", Fields: []field{
 		{Name: "range", Label: "Time range", Kind: selectField, Choices: ranges},
 		f.selector("category", "Category", auditCategories),
 		v.picker(field{Name: "subject", Label: "User or application", Value: f.Get("subject")}, pickSubject),
 		v.picker(field{Name: "context", Label: "Context", Value: f.Get("context")}, pickContext),
 		v.picker(field{Name: "key_id", Label: "Key or other resource", Value: f.Get("key_id")}, pickKey),
-		f.selector("result", "Result", results),
+		f.selector("result", "Result", resultChoices()),
 		{Name: "reads", Label: "Show housekeeping", Kind: checkboxField, Value: f.Get("reads")},
 	}}
 	for _, advanced := range advancedAuditFields {
@@ -157,6 +169,16 @@ func (f auditFilter) form(v *request) *formSpec {
 		form.ResetURL = pageURL("audit")
 	}
 	return form
+}
+
+func resultChoices() []choice {
+	list := []choice{{Label: "All"}}
+	for _, outcome := range audit.SuccessOutcomes() {
+		list = append(list, choices(nil, string(outcome))...)
+	}
+
+	list = append(list, choices(nil, "denied", "failed", resultStarted)...)
+	return append(list, choice{Value: "success", Label: "any success"})
 }
 
 // selector returns a select field that shows the filter's value.
@@ -179,7 +201,13 @@ func isRoutineRead(r *wire.AuditRecord, viewer string) bool {
 	action := rbac.Action(r.Action)
 	if action == rbac.SearchAudit {
 		lastTerm := r.Resource[strings.LastIndexByte(r.Resource, ' ')+1:]
-		return slices.Contains([]string{"", "missed", "changes", "category=use", "usage"}, lastTerm)
+		return slices.Contains([]string{"", "missed", "changes", "category=use", "usage"}, lastTerm) ||
+			slices.Contains(deletionSearches, r.Resource)
 	}
-	return action.Event() == rbac.EventRead && action != rbac.ReadBackup && action != rbac.AttestAudit // those two export data
+	return isPlainRead(action)
+}
+
+// isPlainRead reports whether an action reads without exporting data.
+func isPlainRead(action rbac.Action) bool {
+	return action.Event() == rbac.EventRead && action != rbac.ReadBackup && action != rbac.AttestAudit
 }

@@ -35,31 +35,53 @@ func holdsURL(string) string { return pageURL("holds") }
 
 var holdOperations = []*operation{
 	{
-		name: "set-hold", permission: rbac.SetAuditHold, label: "Create legal hold", title: "Create legal hold", button: "Create legal hold", returnURL: holdsURL,
-		command: "cryptoserve audit hold set NAME --from TIME --reason TEXT", notice: "The legal hold was created. " +
-			"Its records are retained until you release it.",
-		fields: func(*request, string) ([]field, error) {
-			return []field{
-				{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Lowercase letters, digits and hyphens, for example case-17."},
-				{Name: "from", Label: "From", Kind: textField, Required: true, Help: "Start of the period to preserve: a UTC " +
-					"date such as 2026-12-24, or a time such as 2026-12-24T18:00:00+01:00."},
-				{Name: "to", Label: "To", Kind: textField, Help: "End of the period (exclusive). Leave empty " +
-					"to include future records."},
-				reasonField(true),
-			}, nil
-		},
-		run: func(v *request, _ string, f formValues) (outcome, error) {
-			_, err := v.api.SetAuditHold(v.ctx, wire.SetAuditHoldRequest{
-				Name: f.text("name"), From: timeParameter(f.text("from")), To: timeParameter(f.text("to")), Reason: f.text("reason"),
-			})
-			return outcome{}, err
-		},
+		name:       "set-hold",
+		permission: rbac.SetAuditHold,
+		label:      "Create legal hold",
+		title:      "Create legal hold",
+		returnURL:  holdsURL,
+		command:    "cryptoserve audit hold set NAME --from TIME --reason TEXT",
+		fields:     holdFields,
+		run:        setHold,
 	},
 	{
-		name: "release-hold", permission: rbac.ReleaseAuditHold, label: "Release", title: "Release legal hold {}", planName: "audit.hold-release", returnURL: holdsURL,
-		command: "cryptoserve audit hold release {}", notice: "The legal hold was released.",
+		name:       "release-hold",
+		permission: rbac.ReleaseAuditHold,
+		label:      "Release",
+		title:      "Release legal hold {}",
+		planName:   "audit.hold-release",
+		returnURL:  holdsURL,
+		command:    "cryptoserve audit hold release {}",
 		run: func(v *request, ref string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.ReleaseAuditHold(v.ctx, ref)
+			return done("The legal hold was released."), v.api.ReleaseAuditHold(v.ctx, ref)
 		},
 	},
+}
+
+func holdFields(*request, string) ([]field, error) {
+	return []field{
+		{Name: "name", Label: "Name", Kind: textField, Required: true, Help: "Lowercase letters, digits and hyphens, for example case-17."},
+		{
+			Name: "from", Label: "From", Kind: textField, Required: true, LocalDate: true,
+			Help: "Start of the period to preserve, such as 2026-12-24 or 2026-12-24T18:00:00+01:00. " + localDateHelp,
+		},
+		{
+			Name: "to", Label: "To", Kind: textField, LocalDate: true,
+			Help: "End of the period (exclusive). Leave empty to include future records.",
+		},
+		reasonField(true),
+	}, nil
+}
+
+func setHold(v *request, _ string, f formValues) (outcome, error) {
+	hold, err := v.api.SetAuditHold(v.ctx, wire.SetAuditHoldRequest{
+		Name: f.text("name"), From: timeParameter(f.text("from")), To: timeParameter(f.text("to")), Reason: f.text("reason"),
+	})
+
+	end := "onward"
+	if hold.To != "" {
+		end = "to " + timeCell(hold.To).Text
+	}
+	return done("The legal hold %s was created. It preserves the records from %s %s until you release it.",
+		hold.Name, timeCell(hold.From).Text, end), err
 }

@@ -2,9 +2,11 @@ package console
 
 import (
 	"slices"
+	"strings"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/fault"
 )
 
 // auditScanLimit is the maximum number of audit records fetched to fill one page while housekeeping is hidden.
@@ -17,11 +19,37 @@ var housekeepingActions = []rbac.Action{
 	rbac.ListProviders, rbac.BeginSignIn, rbac.BeginPasskeyLogin, rbac.ReadJoin,
 }
 
+// An open dashboard repeats these reads and searches. They return only status, so they are hidden for every user.
+var (
+	dashboardReads    = []rbac.Action{rbac.WhoAmI, rbac.ReadOverview, rbac.ReadCluster, rbac.ListBackups}
+	dashboardSearches = []string{"missed", "code=forbidden", "usage key_id=awaiting-destruction"}
+)
+
 func isHousekeeping(r *wire.AuditRecord, viewer string) bool {
+	action := rbac.Action(r.Action)
 	if r.Result != "success" {
+		return action == rbac.RedeemDevice && r.Code == fault.Conflict.Code() // a CLI login polls until it is decided
+	}
+
+	polled := slices.Contains(dashboardReads, action) || action == rbac.SearchAudit && slices.Contains(dashboardSearches, r.Resource)
+	return polled || slices.Contains(housekeepingActions, action) || isRoutineRead(r, viewer)
+}
+
+// seenReads holds the reads that have a row. An open page repeats its reads, and one row still reveals reconnaissance.
+type seenReads map[[5]string]bool
+
+// repeats reports whether r is a read that was seen before, and remembers it.
+func (s seenReads) repeats(r *wire.AuditRecord) bool {
+	action := rbac.Action(r.Action)
+	byUser := strings.HasPrefix(r.Subject, "user_")
+	if r.Result != "success" || !byUser || !isPlainRead(action) {
 		return false
 	}
-	return slices.Contains(housekeepingActions, rbac.Action(r.Action)) || isRoutineRead(r, viewer)
+
+	read := [5]string{r.Subject, r.Source, r.Action, r.Resource, r.Context}
+	seen := s[read]
+	s[read] = true
+	return seen
 }
 
 // precedesUpsert reports whether r is the first attempt of a transit encryption that then created its missing key.
@@ -60,6 +88,7 @@ type auditRows struct {
 func (a auditView) rows(records []wire.AuditRecord) auditRows {
 	type change struct{ node, request, time, action string }
 	listed := map[change]bool{}
+	reads := seenReads{}
 	rows := auditRows{open: slices.Clone(a.carried)}
 
 	for i := range records {
@@ -77,7 +106,7 @@ func (a auditView) rows(records []wire.AuditRecord) auditRows {
 
 		switch {
 		case folded:
-		case a.hideHousekeeping && (isHousekeeping(r, a.viewer) || precedesUpsert(r, records[:i])):
+		case a.hideHousekeeping && (isHousekeeping(r, a.viewer) || precedesUpsert(r, records[:i]) || reads.repeats(r)):
 			rows.housekeeping++
 		default:
 			rows.shown = append(rows.shown, i)

@@ -107,9 +107,3 @@ func TestAnUpsertShowsNoDenial(t *testing.T) {
 		t.Errorf("got rows %v, want the creation and the earlier request's denial", rows.shown)
 	}
 }
-
-func TestADryRunIsMarked(t *testing.T) {
-	if got := resultCell(&wire.AuditRecord{Result: "success", Cause: "dry-run"}).Text; got != "success: dry-run" {
-		t.Errorf("got %q, want the cause after the result", got)
-	}
-}

@@ -47,10 +47,10 @@ func TestBlockedContextIsNotShownAsActive(t *testing.T) {
 }
 
 func TestSavedPolicyShowsWarnings(t *testing.T) {
-	if out := savedPolicy(&wire.Policy{Name: "p"}); len(out.sections) != 0 {
+	if out := savedPolicy(&wire.Policy{Name: "p"}, "saved"); len(out.sections) != 0 {
 		t.Errorf("without warnings: %+v", out)
 	}
-	if out := savedPolicy(&wire.Policy{Name: "p", Warnings: []string{"careful"}}); len(out.sections) != 1 || out.sections[0].Alerts[0].Lines[0] != "Careful." {
+	if out := savedPolicy(&wire.Policy{Name: "p", Warnings: []string{"careful"}}, "saved"); len(out.sections) != 1 || out.sections[0].Alerts[0].Lines[0] != "Careful." {
 		t.Errorf("with a warning: %+v", out)
 	}
 }

@@ -138,7 +138,7 @@ func TestActivityCharts(t *testing.T) {
 	if rate.Peak != "1,500 requests/s" || rate.Latest != "12.5 requests/s" || !slices.Equal(rate.Ticks, []string{"2,000", "1,000", "0"}) {
 		t.Errorf("request rate: %+v", rate)
 	}
-	if want := []bar{{0, 25, 75, "11:01 UTC: 1,500 requests/s"}, {116, 99, 1, "11:59 UTC: 12.5 requests/s"}}; !slices.Equal(rate.Bars, want) {
+	if want := []bar{{0, 25, 75, "2026-03-10 11:01 UTC: 1,500 requests/s"}, {116, 99, 1, "2026-03-10 11:59 UTC: 12.5 requests/s"}}; !slices.Equal(rate.Bars, want) {
 		t.Errorf("bars: got %v, want %v", rate.Bars, want)
 	}
 	if latency.Peak != "2.5 ms" || latency.Latest != "no data" || !slices.Equal(latency.Ticks, []string{"5", "2.5", "0"}) {

@@ -85,11 +85,11 @@ var evidencePackOperation = &operation{
 		from := startOfLastQuarter(time.Now().UTC())
 		return []field{
 			{
-				Name: "from", Label: "From", Kind: textField, Required: true, Value: from.Format(time.DateOnly),
-				Help: "A date in UTC, inclusive. The default is the start of the last complete quarter.",
+				Name: "from", Label: "From", Kind: textField, Required: true, Value: from.Format(time.DateOnly), LocalDate: true,
+				Help: "Inclusive. The default is the start of the last complete quarter. " + localDateHelp,
 			},
 			{
-				Name: "to", Label: "To", Kind: textField,
+				Name: "to", Label: "To", Kind: textField, LocalDate: true,
 				Help: "Exclusive: the pack ends before this day. Leave it empty to include today.",
 			},
 		}, nil
@@ -98,13 +98,13 @@ var evidencePackOperation = &operation{
 }
 
 func packPeriod(f formValues) (e evidence.Export, err error) {
-	if e.From, err = time.Parse(time.DateOnly, f.text("from")); err != nil {
+	if e.From, err = time.Parse(time.RFC3339, timeParameter(f.text("from"))); err != nil {
 		return e, &fieldError{"from", "must be a date such as 2026-10-01"}
 	}
 	if f.text("to") == "" {
 		return e, nil
 	}
-	if e.To, err = time.Parse(time.DateOnly, f.text("to")); err != nil || !e.To.After(e.From) {
+	if e.To, err = time.Parse(time.RFC3339, timeParameter(f.text("to"))); err != nil || !e.To.After(e.From) {
 		return e, &fieldError{"to", "must be a later date than “From”, such as 2027-01-01"}
 	}
 	return e, nil

@@ -66,6 +66,10 @@ func contextKeysSection(v *request) (section, error) {
 		if err != nil {
 			return s, err
 		}
+		if !strings.Contains(strings.ToLower(c.Name), strings.ToLower(v.query("find"))) { // the API takes one name
+			continue
+		}
+
 		t.Rows = append(t.Rows, []cell{
 			linkCell(c.Name, "contexts", c.Name), linkCell(c.KeyID, "versions", c.KeyID), countCell(c.Version),
 			text(c.Algorithm), contextStatusCell(&c),

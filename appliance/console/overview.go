@@ -105,9 +105,10 @@ func missedChangesSection(v *request) []section {
 		return nil // this is the user's first session
 	}
 	p.Alerts = missingLogAlerts(v, found.Missing)
-	p.Table = &table{Columns: []string{"Time", "Subject", "Action", "Resource"}, Empty: "No changes by other users since " + timeCell(found.Since).Text + "."}
-	for i := range found.Records {
-		p.Table.Rows = append(p.Table.Rows, auditRow(v, names, &found.Records[i]))
+	p.Table = &table{Columns: []string{"Time", "Subject", "Action", "Resource", "Result"}, Empty: "No changes by other users since " + timeCell(found.Since).Text + "."}
+	for _, i := range (auditView{pair: true}).rows(found.Records).shown {
+		r := &found.Records[i]
+		p.Table.Rows = append(p.Table.Rows, append(auditRow(v, names, r), resultCell(r)))
 	}
 	if found.Next != "" {
 		p.Buttons = []link{all}

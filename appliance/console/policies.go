@@ -1,6 +1,7 @@
 package console
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -57,8 +58,13 @@ func policyPage(v *request) (*page, error) {
 }
 
 // savedPolicy shows the server's warnings about a policy, if any, before it returns to the policy's page.
-func savedPolicy(p *wire.Policy) outcome {
-	out := outcome{returnURL: policyURL(p.Name)}
+func savedPolicy(p *wire.Policy, verb string) outcome {
+	effect := "It applies on all nodes. On violation: " + formatEnforcement(p.Enforcement)
+	if !p.Enabled {
+		effect = "It is disabled, so it has no effect"
+	}
+
+	out := done("The policy %s was %s. %s.", p.Name, verb, effect).at(policyURL(p.Name))
 	for _, warning := range p.Warnings {
 		out.sections = append(out.sections, section{Alerts: []alert{{Level: "warn", Lines: []string{sentence(warning)}}}})
 	}
@@ -113,90 +119,145 @@ func policySpec(f formValues) wire.PolicySpec {
 
 func policyURL(name string) string { return pageURL("policies", name) }
 
+func policiesURL(string) string { return pageURL("policies") }
+
 var policyOperations = []*operation{
 	{
-		name: "create-policy", permission: rbac.CreatePolicy, label: "Create policy", title: "Create policy", button: "Create policy",
-		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy create NAME " +
-			"--expression CEL", notice: "The policy was created.",
+		name:       "create-policy",
+		permission: rbac.CreatePolicy,
+		label:      "Create policy",
+		title:      "Create policy",
+		returnURL:  policiesURL,
+		command:    "cryptoserve policy create NAME --expression CEL",
 		fields: func(v *request, from string) ([]field, error) {
 			begin, err := defaultPolicy(v, from)
 			return append([]field{{Name: "name", Label: "Name", Kind: textField, Required: true, Value: begin.Name}}, policyFields(v, begin)...), err
 		},
-		run: func(v *request, _ string, f formValues) (outcome, error) {
-			if why := unconfirmedDenials(v, f.text("name"), f); why != nil {
-				return outcome{preview: why}, nil
-			}
-			p, err := v.api.CreatePolicy(v.ctx, wire.CreatePolicyRequest{Name: f.text("name"), PolicySpec: policySpec(f)})
-			return savedPolicy(&p), err
-		},
+		run: createPolicy,
 	},
 	{
-		name: "change-policy", permission: rbac.ChangePolicy, label: "Edit", title: "Edit policy {}", button: "Save", returnURL: policyURL, command: "cryptoserve policy change {}",
-		notice: "The policy was saved and applies on all nodes.",
+		name:       "change-policy",
+		permission: rbac.ChangePolicy,
+		label:      "Edit",
+		title:      "Edit policy {}",
+		button:     "Save",
+		returnURL:  policyURL,
+		command:    "cryptoserve policy change {}",
 		fields: func(v *request, name string) ([]field, error) {
 			p, err := editedPolicy(v, name)
 			return policyFields(v, &p), err
 		},
-		run: func(v *request, name string, f formValues) (outcome, error) {
-			if why := unconfirmedDenials(v, name, f); why != nil {
-				return outcome{preview: why}, nil
-			}
-
-			stored, err := editedPolicy(v, name)
-			if err != nil {
-				return outcome{}, err
-			}
-
-			spec := policySpec(f)
-			spec.Revision = stored.Revision
-			p, err := v.api.ChangePolicy(v.ctx, name, spec)
-			return savedPolicy(&p), err
-		},
+		run: changePolicy,
 	},
 	{
-		name: "delete-policy", permission: rbac.DeletePolicy, label: "Delete", title: "Delete policy {}", planName: "policy.delete", returnURL: func(string) string { return pageURL("policies") },
-		command: "cryptoserve policy delete {} --yes", notice: "The policy was deleted.",
+		name:       "delete-policy",
+		permission: rbac.DeletePolicy,
+		label:      "Delete",
+		title:      "Delete policy {}",
+		planName:   "policy.delete",
+		returnURL:  policiesURL,
+		command:    "cryptoserve policy delete {} --yes",
 		run: func(v *request, name string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.DeletePolicy(v.ctx, name)
+			return done("The policy %s was deleted.", name), v.api.DeletePolicy(v.ctx, name)
 		},
 	},
 	{
-		name: "test-policy", permission: rbac.TestPolicy, label: "Test", title: "Test an operation against the policies", button: "Run test",
-		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy test --context NAME --operation ACTION", notice: "Policy test result (dry run)",
-		fields: func(v *request, _ string) ([]field, error) {
-			algorithms, err := v.api.Algorithms(v.ctx)
-			options := []choice{{Label: "The context's algorithm"}}
-			for _, a := range algorithms {
-				options = append(options, choice{Value: a.Name, Label: a.Name})
-			}
-			return []field{
-				v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext),
-				v.picker(field{Name: "operation", Label: "Operation", Required: true, Value: "crypto.encrypt"}, pickKeyAction),
-				v.picker(field{Name: "application", Label: "Application", Help: "If empty, grants are not checked."}, pickApplication),
-				{Name: "algorithm", Label: "Algorithm", Kind: selectField, Choices: options},
-				{Name: "expression", Label: "Additional CEL expression to test (not saved)", Kind: textareaField},
-			}, err
-		},
-		run: testPolicy,
+		name:       "test-policy",
+		permission: rbac.TestPolicy,
+		label:      "Test",
+		title:      "Test an operation against the policies",
+		button:     "Run test",
+		returnURL:  policiesURL,
+		command:    "cryptoserve policy test --context NAME --operation ACTION --bytes SIZE",
+		fields:     policyTestFields,
+		run:        testPolicy,
 	},
 	{
-		name: "replay-policy", permission: rbac.ReplayPolicy, label: "Replay past requests", after: "test-policy", title: "Replay past requests against a policy", button: "Run replay",
-		returnURL: func(string) string { return pageURL("policies") }, command: "cryptoserve policy replay FILE --since PERIOD", notice: "Policy replay result (dry run)",
-		fields: func(v *request, name string) ([]field, error) {
-			var p wire.Policy
-			var err error
-			if name != "" {
-				p, err = v.api.Policy(v.ctx, name)
-			}
-			return []field{
-				{Name: "expression", Label: "CEL expression", Kind: textareaField, Required: true, Value: p.Expression, Help: "Changes made here are not saved."},
-				v.pickers(field{Name: "contexts", Label: "Contexts", Value: strings.Join(p.Contexts, ", "), Help: "Leave empty for all contexts."}, pickContext),
-				v.pickers(field{Name: "operations", Label: "Operations", Value: strings.Join(p.Operations, ", "), Help: "Comma-separated. Leave empty for all operations."}, pickPolicyScope),
-				{Name: "days", Label: "Period to replay (days)", Kind: numberField, Value: "7"},
-			}, err
-		},
-		run: replayPolicy,
+		name:       "replay-policy",
+		permission: rbac.ReplayPolicy,
+		label:      "Replay past requests",
+		after:      "test-policy",
+		title:      "Replay past requests against a policy",
+		button:     "Run replay",
+		returnURL:  policiesURL,
+		command:    "cryptoserve policy replay FILE --since PERIOD",
+		fields:     replayFields,
+		run:        replayPolicy,
 	},
+}
+
+func createPolicy(v *request, _ string, f formValues) (outcome, error) {
+	if why := unconfirmedDenials(v, f.text("name"), f); why != nil {
+		return outcome{preview: why}, nil
+	}
+
+	p, err := v.api.CreatePolicy(v.ctx, wire.CreatePolicyRequest{Name: f.text("name"), PolicySpec: policySpec(f)})
+	return savedPolicy(&p, "created"), err
+}
+
+func changePolicy(v *request, name string, f formValues) (outcome, error) {
+	stored, err := editedPolicy(v, name)
+	if err != nil {
+		return outcome{}, err
+	}
+
+	spec := policySpec(f)
+	if keepsPolicy(&spec, &stored) {
+		return notDone("The policy %s was not changed.", name), nil
+	}
+
+	if why := unconfirmedDenials(v, name, f); why != nil {
+		return outcome{preview: why}, nil
+	}
+
+	spec.Revision = stored.Revision
+	p, err := v.api.ChangePolicy(v.ctx, name, spec)
+	return savedPolicy(&p, "saved"), err
+}
+
+// keepsPolicy reports whether saving spec would change nothing.
+func keepsPolicy(spec *wire.PolicySpec, p *wire.Policy) bool {
+	sameRule := spec.Expression == p.Expression && spec.Enforcement == p.Enforcement && *spec.Enabled == p.Enabled
+	sameScope := slices.Equal(spec.Contexts, p.Contexts) && slices.Equal(spec.Operations, p.Operations)
+	sameTexts := spec.Description == p.Description && spec.Message == p.Message
+	return sameRule && sameScope && sameTexts
+}
+
+// policyTestFields covers every input of a rule. The context and the application supply their attributes.
+func policyTestFields(v *request, _ string) ([]field, error) {
+	algorithms, err := v.api.Algorithms(v.ctx)
+	options := []choice{{Label: "The context's algorithm"}}
+	for _, a := range algorithms {
+		options = append(options, choice{Value: a.Name, Label: a.Name})
+	}
+
+	return []field{
+		v.picker(field{Name: "context", Label: "Context", Required: true}, pickContext),
+		v.picker(field{Name: "operation", Label: "Operation", Required: true, Value: "crypto.encrypt"}, pickKeyAction),
+		v.picker(field{Name: "application", Label: "Application", Help: "If empty, grants are not checked."}, pickApplication),
+		{Name: "algorithm", Label: "Algorithm", Kind: selectField, Choices: options},
+		{Name: "bytes", Label: "Data size (bytes)", Kind: numberField, Required: true, Value: "1024"},
+		{
+			Name: "time", Label: "Time", Kind: textField, LocalDate: true,
+			Help: "A date, or a time such as 2026-12-24T18:00:00+01:00. Leave empty for the current time.",
+		},
+		{Name: "expression", Label: "Additional CEL expression to test (not saved)", Kind: textareaField},
+	}, err
+}
+
+func replayFields(v *request, name string) ([]field, error) {
+	var p wire.Policy
+	var err error
+	if name != "" {
+		p, err = v.api.Policy(v.ctx, name)
+	}
+
+	return []field{
+		{Name: "expression", Label: "CEL expression", Kind: textareaField, Required: true, Value: p.Expression, Help: "Changes made here are not saved."},
+		v.pickers(field{Name: "contexts", Label: "Contexts", Value: strings.Join(p.Contexts, ", "), Help: "Leave empty for all contexts."}, pickContext),
+		v.pickers(field{Name: "operations", Label: "Operations", Value: strings.Join(p.Operations, ", "), Help: "Comma-separated. Leave empty for all operations."}, pickPolicyScope),
+		{Name: "days", Label: "Period to replay (days)", Kind: numberField, Value: "7"},
+	}, err
 }
 
 // replayPolicy evaluates a policy against past requests, newest first. It makes a single API call, so it omits older
@@ -220,10 +281,7 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	calls := 0
 	for _, u := range r.Unmet {
 		calls += u.Calls
-		who := text(u.Subject) // deleted subjects have no name
-		if u.Name != "" {
-			who = linkCell(u.Name, "applications", u.Subject)
-		}
+		who := subjectCell(v, map[string]string{u.Subject: u.Name}, u.Subject)
 		t.Rows = append(t.Rows, []cell{who, text(u.Action), v.contextLink(u.Context), countCell(u.Calls), timeCell(u.First), timeCell(u.Last), text(u.Error)})
 	}
 	verdict := alert{Level: "good", Lines: []string{"The policy would have denied none of " + plural(r.Judged, "request") + "."}}
@@ -243,7 +301,7 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 	if r.Next != "" {
 		alerts = append(alerts, alert{Level: "notice", Lines: []string{"The replay timed out after reaching requests from " + timeCell(r.SearchedTo).Text + ". Use the CLI to replay older requests."}})
 	}
-	return outcome{sections: []section{{Alerts: alerts, Table: t}}}, nil
+	return notDone("Policy replay result (dry run)").showing(section{Alerts: alerts, Table: t}), nil
 }
 
 func testPolicy(v *request, _ string, f formValues) (outcome, error) {
@@ -251,8 +309,14 @@ func testPolicy(v *request, _ string, f formValues) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
+	size, err := f.number("bytes")
+	if err != nil {
+		return outcome{}, err
+	}
+
 	r, err := v.api.TestPolicy(v.ctx, wire.PolicyTestRequest{
-		Context: f.text("context"), Operation: f.text("operation"), Application: application, Algorithm: f.text("algorithm"), Expression: f.text("expression"),
+		Context: f.text("context"), Operation: f.text("operation"), Application: application, Algorithm: f.text("algorithm"),
+		Expression: f.text("expression"), Bytes: size, Time: timeParameter(f.text("time")),
 	})
 	if err != nil {
 		return outcome{}, err
@@ -261,11 +325,13 @@ func testPolicy(v *request, _ string, f formValues) (outcome, error) {
 	if !r.Allowed {
 		verdict = alert{Level: "bad", Lines: []string{"The operation would be denied. " + sentence(r.Reason)}}
 	}
+	verdict.Lines = append(verdict.Lines, "The test used a data size of "+plural(size, "byte")+".")
+
 	t := &table{Columns: []string{"Policy", "Satisfied", "On violation", "Evaluation error"}, Empty: "No policy applies to this operation."}
 	for _, d := range r.Decisions {
 		t.Rows = append(t.Rows, []cell{text(d.Policy), boolCell(d.Met), text(formatEnforcement(d.Enforcement)), text(d.Error)})
 	}
-	return outcome{sections: []section{{Alerts: []alert{verdict}, Table: t}}}, nil
+	return notDone("Policy test result (dry run)").showing(section{Alerts: []alert{verdict}, Table: t}), nil
 }
 
 // defaultPoliciesSection lists the built-in policy templates.

@@ -295,7 +295,7 @@ func (u *recentUse) chart() chart {
 	peak := slices.Max(values[:])
 	top := 2 * axisLimit(max(peak/2, 1)) // both ticks are whole numbers
 	return chart{
-		Title: "Activity", Unit: u.noun + "s per day", Peak: formatMeasurement(peak), Ticks: axisTicks(top),
+		Title: "Activity", Unit: u.noun + "s per UTC day", Peak: formatMeasurement(peak), Ticks: axisTicks(top),
 		Period: plural(recentUseDays, "day"), HalfPeriod: plural(recentUseDays/2, "day"),
 		Bars: bars(values[:], top, func(slot int) string { return titles[slot] }),
 	}

@@ -126,6 +126,12 @@ func subjectCell(v *request, names map[string]string, id string) cell {
 		name = lookUp(v, "applications", id, v.api.AllApplications, func(a *wire.Application) (string, string) { return a.ID, a.Name })
 		target = applicationURL(id)
 	}
+
+	if name == "" && target != "" {
+		if former := v.deletedName(id); former != "" {
+			return text(former + " (deleted)")
+		}
+	}
 	return linkIf(name != "", cmp.Or(name, names[id], id), target)
 }
 

@@ -1,7 +1,11 @@
 package console
 
 import (
+	"context"
+	"strings"
+
 	"cryptoserve/api/client"
+	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
 
@@ -34,4 +38,51 @@ func (v *request) subjectNames() (map[string]string, error) {
 	}
 	v.console.names.Set(key, names)
 	return names, nil
+}
+
+func isSubjectID(text string) bool {
+	hasPrefix := strings.HasPrefix(text, "user_") || strings.HasPrefix(text, "app_")
+	return hasPrefix && !strings.ContainsAny(text, " /")
+}
+
+// deletionSearches are the terms of deletedName's searches, as their audit records show them.
+var deletionSearches = []string{
+	"action=" + string(rbac.DeleteUser) + " result=success",
+	"action=" + string(rbac.DeleteApplication) + " result=success",
+}
+
+// deletedName returns the last name of a deleted user or application, or "". Only the audit log still has it.
+func (v *request) deletedName(id string) string {
+	if !v.can(rbac.SearchAudit) {
+		return ""
+	}
+
+	action := rbac.DeleteApplication
+	if strings.HasPrefix(id, "user_") {
+		action = rbac.DeleteUser
+	}
+
+	query := referenceQuery{kind: string(action)}
+	if _, loaded := v.references[query]; !loaded {
+		v.references[query] = referenceList{names: v.namesDeletedBy(action)}
+	}
+	return v.references[query].names[id]
+}
+
+func (v *request) namesDeletedBy(action rbac.Action) map[string]string {
+	ctx, cancel := context.WithTimeout(v.ctx, optionalCallTimeout)
+	defer cancel()
+
+	q := wire.AuditQuery{Action: string(action), Result: "success", Limit: maxReferences}
+	found, _ := v.api.SearchAudit(ctx, q) // the page works with IDs
+
+	names := map[string]string{}
+	for i := range found.Records {
+		for _, c := range found.Records[i].Changes {
+			if c.Name != "" {
+				names[c.ID] = c.Name
+			}
+		}
+	}
+	return names
 }

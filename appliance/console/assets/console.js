@@ -4,12 +4,28 @@ const policy = window.trustedTypes?.createPolicy("console", { createHTML: (text)
 
 // localTimes converts timestamps to the browser's time zone and keeps UTC as the tooltip.
 const timeOptions = { year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZoneName: "short" };
+const timeInText = /(?<![^\s(])(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(?: UTC|Z)\b/g;
 function localTimes(root) {
   const minutes = new Intl.DateTimeFormat(undefined, timeOptions);
   const seconds = new Intl.DateTimeFormat(undefined, { ...timeOptions, second: "2-digit" });
   for (const time of root.querySelectorAll("time[datetime]")) {
     time.title = time.textContent;
     time.textContent = ("seconds" in time.dataset ? seconds : minutes).format(new Date(time.dateTime));
+  }
+
+  // Sentences and tooltips have times too. Code stays as it is.
+  const texts = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
+  while (texts.nextNode()) {
+    const node = texts.currentNode;
+    if (node.parentElement.closest("time, code, pre, textarea, option, label, a")) continue;
+
+    node.data = node.data.replace(timeInText, (text, day, clock) => {
+      const time = new Date(`${day}T${clock}Z`);
+      const storedValue = text.endsWith("Z") && node.parentElement.closest("td, dd");
+      if (storedValue || Number.isNaN(time.getTime())) return text;
+
+      return (clock.length > 5 ? seconds : minutes).format(time);
+    });
   }
 }
 

@@ -342,7 +342,7 @@ func (w *workday) approve() {
 	w.vera.saveScreenshot("task-approve.png")
 	w.vera.check("decision", "approve")
 	w.vera.confirm("Submit decision")
-	w.vera.requireText("decision was recorded")
+	w.vera.requireText("approval was recorded")
 	b.follow("Contexts", "cards")
 	b.requireText("destruction scheduled")
 
@@ -355,7 +355,7 @@ func (w *workday) approve() {
 	filterByLocalDate(b)
 }
 
-// filterByLocalDate checks that a date in the audit filter is in the time zone of the rows.
+// filterByLocalDate checks that a date in the audit filter or a legal hold is in the time zone of the rows.
 func filterByLocalDate(b *browser) {
 	b.setTimeZone("Asia/Kolkata")
 	defer b.setTimeZone("")
@@ -368,6 +368,15 @@ func filterByLocalDate(b *browser) {
 	if want := "2001-02-03T00:00:00+05:30"; err != nil || from != want {
 		b.t.Errorf("the search starts at %q (%v), want %s", from, err, want)
 	}
+
+	b.open("/console/holds")
+	b.follow("Create legal hold")
+	b.fillIn("name", "case-17")
+	b.fillIn("from", "2001-02-03")
+	b.fillIn("reason", "litigation")
+	b.follow("Create legal hold")
+	b.found(`records from (Feb 3, 2001, 00:00 GMT\+5:30) onward`)
+	b.forbidText(" UTC")
 }
 
 // removeFailedNode freezes a node, so that requests to it time out instead of failing immediately.
