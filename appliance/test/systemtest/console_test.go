@@ -155,6 +155,9 @@ func TestConsoleLifeActs(t *testing.T) {
 			form.Set("plan", planned[1])
 			resp, text = b.open(act, form)
 		}
+		if resp.StatusCode == http.StatusSeeOther {
+			resp, text = b.open(resp.Header.Get("Location"), nil)
+		}
 		if !strings.Contains(text, c.says) {
 			t.Errorf("%s: %s, want %q: %s", c.act, resp.Status, c.says, text)
 		}

@@ -178,6 +178,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 	worthless := url.Values{"owners": {"mallory"}, "custodians": {wire.NoCustodians}, "config.fips": {"disabled"}}
 	ready = other.open("/console/setup", worthless, http.StatusOK, "Review settings")
 	other.open("/console/setup/make", url.Values{"plan": answersPlan.FindStringSubmatch(ready)[1:]}, http.StatusOK, "mallory")
+	other.open("/console/setup/papers", url.Values{"kept": {"yes"}}, http.StatusOK, "Setup record")
 	b.open("/console/setup/papers", nil, http.StatusOK, "no longer valid")
 	b.open("/console/setup/papers/1", nil, http.StatusOK, "No longer valid")
 	ready = b.open("/console/setup", answers, http.StatusOK, "Review settings")
@@ -189,7 +190,7 @@ func TestFirstRunInBrowser(t *testing.T) {
 		passwords[owner[1]] = owner[2]
 	}
 	invitation = regexp.MustCompile(`csj1_\S+?<`).FindString(papers)
-	other.open("/console/setup/papers", url.Values{"kept": {"yes"}}, http.StatusOK, "Setup record")
+	other.open("/console/setup/record", nil, http.StatusOK, "No longer valid")
 	other.open("/console/setup/record", url.Values{}, http.StatusConflict, "The node was not started")
 
 	kept := url.Values{"kept": {"yes"}}
