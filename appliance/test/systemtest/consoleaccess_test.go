@@ -31,6 +31,7 @@ func TestConsoleAccess(t *testing.T) {
 	a.rotateTokens()
 	a.rotateCertificate()
 	a.offboard()
+	a.deleteCreator()
 	a.requestTenantDeletion()
 }
 
@@ -153,6 +154,15 @@ func (a accessDesk) offboard() {
 	if got := a.application(app.Application.ID); got.CreatedBy != heir.ID || got.OverlapEndsAt == "" {
 		a.t.Errorf("got %+v, want it handed over with an overlap", got)
 	}
+}
+
+func (a accessDesk) deleteCreator() {
+	creator, token := a.join("dora", "developer")
+	app := postCreated[wire.IssuedApplication](a.d.with(token), "/api/v1/applications", wire.CreateApplicationRequest{Name: "left"})
+
+	a.do("delete-user/"+creator, "confirm", "dora")
+	a.expect(a.page("users"), "The user dora was deleted.")
+	a.expect(a.page("applications/"+app.Application.ID), "dora (deleted)")
 }
 
 func (a accessDesk) requestTenantDeletion() {
