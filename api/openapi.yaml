@@ -5936,6 +5936,41 @@ paths:
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /api/v1/session/submissions:
+    post:
+      operationId: recordSubmission
+      summary: Starts or settles a form submission of the current session
+      description: >-
+        The console calls this before and after each form, so that a repeated submission runs once. Of several starts
+        with the same ID, only one is recorded. A session remembers its latest 128 submissions.
+      tags: [users]
+      x-roles: [viewer, developer, admin, owner, operator, auditor, backup]
+      x-states: [operational, degraded]
+      parameters:
+        - $ref: "#/components/parameters/RequestID"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/RecordSubmissionRequest" }
+      responses:
+        "200":
+          description: Whether the state was recorded.
+          headers:
+            X-Request-ID: { $ref: "#/components/headers/RequestID" }
+            Audit-Receipt: { $ref: "#/components/headers/AuditReceipt" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/RecordSubmissionResponse" }
+        "400": { $ref: "#/components/responses/Malformed" }
+        "401": { $ref: "#/components/responses/Unauthenticated" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/MediaType" }
+        "429": { $ref: "#/components/responses/TooManyRequests" }
+        "431": { $ref: "#/components/responses/HeadersTooLarge" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /api/v1/sessions:
     get:
       operationId: listSessions
@@ -13284,6 +13319,25 @@ components:
       properties:
         current: { type: string, maxLength: 1024 }
         new: { type: string, maxLength: 1024 }
+    RecordSubmissionRequest:
+      type: object
+      additionalProperties: false
+      required: [id, state]
+      properties:
+        id: { type: string, maxLength: 32, description: 32 hexadecimal digits that the client chooses. }
+        state:
+          type: string
+          maxLength: 16
+          description: >-
+            `started`, or the outcome: `done`, `requested` (awaits approval), `accepted` (no immediate effect), `unknown`,
+            or `released` (nothing changed, so it may start again).
+    RecordSubmissionResponse:
+      type: object
+      additionalProperties: false
+      required: [recorded]
+      properties:
+        recorded: { type: boolean, description: "False for a repeated start, and until an upgrade is finalized." }
+        earlier: { type: string, description: "For a repeated start, the state of the first submission." }
     Role:
       type: object
       additionalProperties: false

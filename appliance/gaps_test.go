@@ -31,6 +31,7 @@ var (
 		"verifyToken":        "a service asks it about the tokens that it is shown",
 		"beginPasskeySignIn": "browsers alone ask authenticators", "signInWithPasskey": "likewise", "beginPasskey": "likewise", "addPasskey": "likewise",
 		"messageKey": "for programs that seal by themselves; encrypt does it for people", "openMessageKey": "likewise; decrypt does it for people",
+		"recordSubmission": "the console recognizes repeated forms with it",
 		"reviewAccess":     "for the console's object pages; app list shows the same grants",
 		"macBatch":         "applications use it to fill a blind index; mac does it for one message",
 		"createSigningKey": "for the PKCS#11 module", "storeCertificate": "likewise", "labelSigningObject": "likewise",

@@ -218,7 +218,7 @@ func TestEveryUseCaseIsFenced(t *testing.T) {
 		"RecoverAccess", "RemovePasskey", "RemovePasskeys", "ResumeVersion", "RevokeToken", "RevokeTokens", "RotateContext", "RotateKey", "RotateRefresh", "RotateTokens",
 		"SetApplicationStatus", "SetContextDisabled", "SetContextMinimum", "SetKeyDisabled", "SetKeyMinimum", "SetKeyRotation",
 		"ApproveJoin", "DenyJoin", "DropJoinInvitation", "FinalizeVersion", "InviteMember", "RemoveMember", "TransferLeadership",
-		"DismissBackup", "AcceptFinding", "ChangeDualControl", "RejectClusterRequest",
+		"RecordSubmission", "DismissBackup", "AcceptFinding", "ChangeDualControl", "RejectClusterRequest",
 		"RequestJoin", "CompleteJoin", "AnnounceMember", "CreateBackup", "RehearseBackup", "RestoreBackup", "SetBackupSchedule", "SetCustodians",
 		"SetInitialCustodians",
 		"RotateMasterKey", "CancelRotation", "WaiveStandbys", "RetireMasterKey", "ReplaceAuthority", "InviteFirst", "SetAuditHold", "ReleaseAuditHold",

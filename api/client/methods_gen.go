@@ -1818,6 +1818,21 @@ func (c *Client) RemovePasskeys(ctx context.Context, id string) error {
 	return err
 }
 
+// RecordSubmission starts or settles a form submission of the current session.
+//
+// The console calls this before and after each form, so that a repeated submission runs once. Of several starts
+// with the same ID, only one is recorded. A session remembers its latest 128 submissions.
+//
+// It calls POST /api/v1/session/submissions. It is not retried if the outcome of an attempt is unknown.
+func (c *Client) RecordSubmission(ctx context.Context, req wire.RecordSubmissionRequest) (wire.RecordSubmissionResponse, error) {
+	return call[wire.RecordSubmissionResponse](ctx, c, operation{
+		method:        http.MethodPost,
+		endpoint:      apiPath("session/submissions"),
+		body:          req,
+		authenticated: true,
+	})
+}
+
 // Sessions lists the user's own sessions.
 //
 // It calls GET /api/v1/sessions. AllSessions reads the list page by page.

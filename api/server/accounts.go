@@ -24,6 +24,7 @@ func accountRoutes(l Limits) []route {
 	return append(append(signInRoutes(l), passkeyRoutes(l)...),
 		writeRoute(l, http.MethodPost, "/api/v1/auth/logout", rbac.Logout, withoutBody((*Server).logout)),
 		getRoute(l, "/api/v1/session", rbac.WhoAmI, (*Server).whoAmI),
+		writeRoute(l, http.MethodPost, "/api/v1/session/submissions", rbac.RecordSubmission, withBody((*Server).recordSubmission)),
 		listRoute(l, sessionsPath, rbac.ListSessions, (*Server).listSessions),
 		deleteRoute(l, sessionsPath+"/:session", rbac.EndSession, (*Server).endSession),
 		writeRoute(l, http.MethodPut, "/api/v1/account/password", rbac.ChangePassword, (*Server).changePassword),
@@ -114,6 +115,14 @@ func (s *Server) features(t *entity.Tenant) (list []string) {
 		list = append(list, wire.FeatureSecrets)
 	}
 	return list
+}
+
+func (s *Server) recordSubmission(x *exchange, in *wire.RecordSubmissionRequest) error {
+	result, err := s.config.Engine.Users.RecordSubmission(x.r.Context(), &x.call, in.ID, entity.SubmissionState(in.State))
+	if err != nil {
+		return err
+	}
+	return x.respond(wire.RecordSubmissionResponse{Recorded: result.Recorded, Earlier: string(result.Earlier)})
 }
 
 func (s *Server) listSessions(x *exchange) error {

@@ -16,10 +16,13 @@ func login(name, password string) string {
 	return `POST /api/v1/auth/login {"tenant":"default","username":"` + name + `","password":"` + password + `"}`
 }
 
+const startSubmission = `POST /api/v1/session/submissions {"id":"0123456789abcdef0123456789abcdef","state":"started"}`
+
 var accountOperations = map[string]operation{
-	"logout":       {request: "POST /api/v1/auth/logout {}", then: []string{"GET /api/v1/session"}},
-	"whoAmI":       {request: "GET /api/v1/session", token: sessionToken(dave), contains: whoIsDave},
-	"listSessions": {request: "GET /api/v1/sessions"},
+	"logout":           {request: "POST /api/v1/auth/logout {}", then: []string{"GET /api/v1/session"}},
+	"whoAmI":           {request: "GET /api/v1/session", token: sessionToken(dave), contains: whoIsDave},
+	"listSessions":     {request: "GET /api/v1/sessions"},
+	"recordSubmission": {request: startSubmission, then: []string{startSubmission}},
 	"endSession": {
 		request: "DELETE /api/v1/sessions/" + users.SessionID(enginetest.SessionHash(alice)),
 		then:    []string{"GET /api/v1/session"},

@@ -3429,6 +3429,23 @@ type ChangePasswordRequest struct {
 	New     string `json:"new"`
 }
 
+// RecordSubmissionRequest is the request body of POST /api/v1/session/submissions.
+type RecordSubmissionRequest struct {
+	// 32 hexadecimal digits that the client chooses.
+	ID string `json:"id"`
+	// started, or the outcome: done, requested (awaits approval), accepted (no immediate effect), unknown, or released
+	// (nothing changed, so it may start again).
+	State string `json:"state"`
+}
+
+// RecordSubmissionResponse is the response of POST /api/v1/session/submissions.
+type RecordSubmissionResponse struct {
+	// False for a repeated start, and until an upgrade is finalized.
+	Recorded bool `json:"recorded"`
+	// For a repeated start, the state of the first submission.
+	Earlier string `json:"earlier,omitempty"`
+}
+
 // Role is used in RolesResponse.Roles.
 type Role struct {
 	Role    string   `json:"role"`

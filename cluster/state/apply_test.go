@@ -161,7 +161,7 @@ func oneOfEachType() []command.Command {
 	}, statetest.MembershipCommands(), []command.Command{
 		command.DropJoinInvitation{}, command.BeginRestore{}, command.RestoreRecords{}, command.FinishRestore{},
 		command.SetBackupReview{}, command.SetAcceptedFinding{}, command.ChangeApprovers{}, command.SetConsent{},
-		command.RenewHistory{}, command.ForkAfterLoss{}, command.ResealSettings{},
+		command.RenewHistory{}, command.ForkAfterLoss{}, command.ResealSettings{}, command.RecordSubmission{},
 		command.StartHistory{}, command.SetClusterSettings{}, command.RequestClusterSettings{}, command.DecideClusterSettings{},
 	})
 }

@@ -142,7 +142,7 @@ func TestChangesPermissions(t *testing.T) {
 		command.RedeemDevice{}, command.UsePasskey{}, command.MergeUsage{}, command.RequestApproval{}, command.CancelApproval{},
 		command.Tick{}, command.AddMember{}, command.UpdateMember{}, command.CreateJoinInvitation{}, command.DropJoinInvitation{},
 		command.RequestJoin{}, command.DecideJoin{}, command.CompleteJoin{}, command.SetBackupSchedule{}, command.RecordBackup{},
-		command.SetBackupReview{}, command.SetAcceptedFinding{}, command.SetConsent{},
+		command.SetBackupReview{}, command.SetAcceptedFinding{}, command.SetConsent{}, command.RecordSubmission{},
 		command.SetCustodians{}, command.RecordCheckpoint{}, command.ReleaseAuditHold{},
 		command.BeginMasterKey{}, command.AskMasterKey{}, command.GiveMasterKey{}, command.HoldMasterKey{}, command.ActivateMasterKey{},
 		command.CreateSecretStore{}, command.PutSecret{}, command.SetSecretMetadata{}, command.SetSecretDeleted{},

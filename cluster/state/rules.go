@@ -87,6 +87,7 @@ func init() { // avoids an initialization cycle through decideApproval
 		ruleFor(deleteUser, changesAndRevokes|removesOperator),
 		ruleFor(setPassword, changesAndRevokes|removesOperator),
 		ruleFor(touchSession, noEffects),
+		ruleFor(recordSubmission, noEffects),
 		ruleFor(endSession, changesAndRevokes),
 		ruleFor(endSessions, changesAndRevokes),
 		ruleFor(createInvitation, noEffects),

@@ -23,12 +23,13 @@ func NewAdmission(b *Base) *Admission { return &Admission{b} }
 // Admit charges a call to the rate limits of its address and subject, and returns fault.RateLimited if either is
 // exceeded. The per-context rate limit is charged later, by ChargeContext.
 func (a *Admission) Admit(c *Call, action rbac.Action) error {
-	if slices.Contains(settingsActions, action) && a.base.mayRepairSettings(c) {
-		if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID+" settings", settingsRate, 1, a.base.Now()); !ok {
-			return a.base.denyRateLimited(c, action, "subject", retry)
-		}
-		return nil
+	switch {
+	case action == rbac.RecordSubmission:
+		return a.chargeSubject(c, action, " submissions", submissionRate)
+	case slices.Contains(settingsActions, action) && a.base.mayRepairSettings(c):
+		return a.chargeSubject(c, action, " settings", settingsRate)
 	}
+
 	r := a.base.ratesOf(c.Subject.Tenant)
 	if r.address != (limit.Rate{}) {
 		address := quota.NetworkOf(c.Source)
@@ -36,7 +37,12 @@ func (a *Admission) Admit(c *Call, action rbac.Action) error {
 			return a.base.denyRateLimited(c, action, "address", retry)
 		}
 	}
-	if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID, r.subject, 1, a.base.Now()); !ok {
+	return a.chargeSubject(c, action, "", r.subject)
+}
+
+// chargeSubject charges a call to one of its subject's buckets.
+func (a *Admission) chargeSubject(c *Call, action rbac.Action, bucket string, rate limit.Rate) error {
+	if retry, ok := a.base.limits.subjects.Allow(c.Subject.ID+bucket, rate, 1, a.base.Now()); !ok {
 		return a.base.denyRateLimited(c, action, "subject", retry)
 	}
 	return nil

@@ -60,6 +60,10 @@ var settingsActions = rbac.SettingsActions()
 // settingsRate is the fixed per-user rate limit for settingsActions.
 var settingsRate = limit.Rate{PerSecond: 10, Burst: 50}
 
+// submissionRate is the fixed per-user rate limit for rbac.RecordSubmission. It is separate, so that the record of a form
+// neither uses up the limit of the form's own calls nor fails because of them.
+var submissionRate = limit.Rate{PerSecond: 50, Burst: 500}
+
 // mayRepairSettings reports whether the subject is a user who may change the tenant's settings or approve such a change.
 func (b *Base) mayRepairSettings(c *Call) bool {
 	u := b.Store.View().Tenant(c.Subject.Tenant).User(c.Subject.ID)

@@ -35,7 +35,7 @@ var unguardedCommands = map[string]string{
 		SetAcceptedFinding`,
 	"Bookkeeping": `
 		LeaseUsage MergeUsage Tick RecordBackup RecordCheckpoint MarkKMIPObjectRead StartHistory RenewHistory
-		ForkAfterLoss FinalizeVersion`,
+		ForkAfterLoss FinalizeVersion RecordSubmission`,
 	"Concerns membership": `
 		AddMember CreateJoinInvitation DropJoinInvitation RequestJoin DecideJoin CompleteJoin UpdateMember
 		SetStandby PrepareAuthority UseAuthority`,

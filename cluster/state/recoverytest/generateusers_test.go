@@ -96,6 +96,9 @@ var userCommands = []generator{
 		return command.CreateSession{Session: g.newSession(u.Tenant, u.ID)}
 	},
 	func(g *gen) command.Command { return command.TouchSession{Hash: g.session().Hash, At: g.now} },
+	func(g *gen) command.Command {
+		return command.RecordSubmission{Session: g.session().Hash, Submission: entity.Submission{State: entity.SubmissionDone}}
+	},
 	func(g *gen) command.Command { return command.EndSession{Hash: g.session().Hash} },
 	func(g *gen) command.Command {
 		s := g.session()

@@ -58,6 +58,9 @@ var (
 	ListAlgorithms = define("algorithm.list", allUsers|anyApp, 0, NoConfirm, EventRead)
 	ReadFIPS       = define("system.fips", allUsers|anyApp, 0, NoConfirm, EventRead)
 	ReadOverview   = define("system.overview", allUsers|anyApp, freesDisk, NoConfirm, EventRead)
+	// RecordSubmission accompanies every console form, so it is allowed whenever another action is. It changes no
+	// object, and is logged with the reads.
+	RecordSubmission = define("session.submit", allUsers, beforePasskey|freesDisk, NoConfirm, EventRead)
 	// PlanAction previews the effects of another action. The caller also needs permission for the previewed action.
 	PlanAction = define("act.plan", allUsers, freesDisk, NoConfirm, EventRead)
 	// ProveAudit returns the inclusion proof of an audit record whose hash the caller knows.

@@ -40,7 +40,8 @@ var notAuthored = map[string]string{
 		SetContextStatus SetCustodians SetKeyDisabled
 		SetKeyRotation SetMinimumVersion SetSecretDeleted SetStandby SetTenantStatus SetUserRoles SetUserStatus
 		SetVersionState ShredLegacy ShredSecrets StartHistory Tick TouchSession UpdateKMIPObject UpdateMember
-		SetUserDeparted UseAuthority UsePasskey WaiveStandbys ExpireKMIPLocks RenewHistory ForkAfterLoss ResealSettings`,
+		SetUserDeparted UseAuthority UsePasskey WaiveStandbys ExpireKMIPLocks RenewHistory ForkAfterLoss ResealSettings
+		RecordSubmission`,
 }
 
 const completesDestruction = "completes a destruction that was approved when it was scheduled"
@@ -82,7 +83,8 @@ var notApprovable = map[string]string{
 		SetContextStatus SetCustodians SetIssuerKeys
 		SetKeyDisabled SetKeyRotation SetMinimumVersion SetPassword SetSecretDeleted SetSecretMetadata SetStandby
 		SetTenantStatus SetUserRoles SetUserStatus SetVersionState StartHistory Tick TouchSession
-		UpdateMember SetUserDeparted UseAuthority UsePasskey WaiveStandbys RenewHistory ForkAfterLoss ResealSettings`,
+		UpdateMember SetUserDeparted UseAuthority UsePasskey WaiveStandbys RenewHistory ForkAfterLoss ResealSettings
+		RecordSubmission`,
 }
 
 // checkDeclared requires every command either to implement I or to be listed in exceptions.

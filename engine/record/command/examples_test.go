@@ -406,6 +406,9 @@ var examples = [len(kinds)]Command{
 	}},
 	143: DecideClusterSettings{ID: "settings_0123456789abcdef", Approve: true, By: userID, At: 1760000000148},
 	157: ResealSettings{Was: [32]byte(fill(32, 45)), Secrets: fill(70, 46)},
+	158: RecordSubmission{
+		Session: [32]byte(fill(32, 47)), Submission: entity.Submission{ID: [16]byte(fill(16, 48)), State: entity.SubmissionDone},
+	},
 	144: RekeyKMIPObject{
 		Replaced:    UpdateKMIPObject{Secret: secretRef, Object: fullKMIPObject, At: 1760000000120, UndoUntil: 1760000000131},
 		Replacement: NewKMIPObject{Version: fullSecretVersion, Object: fullKMIPObject},

@@ -174,6 +174,7 @@ var kinds = [...]kind{
 	155: kindOf[RenewHistory](7),
 	156: kindOf[ForkAfterLoss](7),
 	157: kindOf[ResealSettings](8),
+	158: kindOf[RecordSubmission](9),
 }
 
 // kind describes one command type.

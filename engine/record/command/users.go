@@ -57,6 +57,13 @@ type TouchSession struct {
 	At   int64    `cbor:"2,keyasint"`
 }
 
+// RecordSubmission starts or settles a form submission of a session. A second start is rejected with fault.Conflict,
+// unless the first was released.
+type RecordSubmission struct {
+	Session    [32]byte          `cbor:"1,keyasint"` // session token hash
+	Submission entity.Submission `cbor:"2,keyasint"`
+}
+
 // EndSession revokes one session. An unknown session is not an error.
 type EndSession struct {
 	Hash [32]byte `cbor:"1,keyasint"`

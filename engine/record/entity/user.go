@@ -133,6 +133,8 @@ type Session struct {
 	// IssuedBy is the ID of the user who issued a service user's credential, and Label is that user's note on it.
 	IssuedBy string `cbor:"10,keyasint,omitempty"`
 	Label    string `cbor:"11,keyasint,omitempty"`
+	// Submissions are the latest forms that the session has submitted, oldest first.
+	Submissions []Submission `cbor:"12,keyasint,omitempty" since:"9"`
 
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }

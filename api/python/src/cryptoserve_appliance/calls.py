@@ -1022,6 +1022,11 @@ def remove_passkeys(user: str) -> Request[dict[str, object]]:
     return Request("POST", f"/api/v1/users/{one(user)}/remove-passkeys", {})
 
 
+def record_submission(body: wire.RecordSubmissionRequest) -> Request[wire.RecordSubmissionResponse]:
+    """Starts or settles a form submission of the current session."""
+    return Request("POST", "/api/v1/session/submissions", body)
+
+
 def list_sessions(
     *,
     limit: Optional[int] = None,

@@ -2039,6 +2039,16 @@ class ChangePasswordRequest(TypedDict):
     new: str
 
 
+class RecordSubmissionRequest(TypedDict):
+    id: str
+    state: str
+
+
+class RecordSubmissionResponse(TypedDict):
+    recorded: bool
+    earlier: NotRequired[str]
+
+
 class Role(TypedDict):
     role: str
     actions: list[str]

@@ -433,6 +433,10 @@ var maxLengths = map[reflect.Type]map[string]int{
 	reflect.TypeFor[wire.PrefixGrant](): {
 		"pattern": 129,
 	},
+	reflect.TypeFor[wire.RecordSubmissionRequest](): {
+		"id":    32,
+		"state": 16,
+	},
 	reflect.TypeFor[wire.RecoveryIncident](): {
 		"plan": 128,
 		"who":  256,
