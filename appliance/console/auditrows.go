@@ -16,7 +16,7 @@ const auditScanLimit = 500
 // that rotates or deletes something does not belong here.
 var housekeepingActions = []rbac.Action{
 	rbac.TallyAudit, rbac.HeartbeatAudit, rbac.MergeUsage, rbac.UpdateMember, rbac.MoveMasterKey,
-	rbac.ListProviders, rbac.BeginSignIn, rbac.BeginPasskeyLogin, rbac.ReadJoin,
+	rbac.ListProviders, rbac.BeginSignIn, rbac.BeginPasskeyLogin, rbac.ReadJoin, rbac.RecordSubmission,
 }
 
 // An open dashboard repeats these reads and searches. They return only status, so they are hidden for every user.

@@ -162,7 +162,7 @@ const (
 func settingsOptionFields(*request, string) ([]field, error) {
 	return []field{
 		{Name: previewField, Label: "Only validate and preview the change", Kind: checkboxField},
-		{Name: warningsField, Label: "Proceed despite warnings", Kind: checkboxField},
+		{Name: warningsField, Label: "Proceed despite warnings", Kind: checkboxField, Aliases: []string{"confirm", "yes"}},
 	}, nil
 }
 
@@ -179,7 +179,7 @@ var clusterSettingsOperations = []*operation{
 	{
 		name: "change-cluster-settings", permission: rbac.ChangeClusterSettings, label: "Edit as YAML", button: "Save",
 		title: "Edit the cluster settings", command: applySettingsCommand,
-		returnURL: clusterSettingsURL, notice: "Cluster settings", run: changeClusterSettings, deletes: editedSettingsDelete,
+		returnURL: clusterSettingsURL, run: changeClusterSettings, deletes: editedSettingsDelete,
 		fields: func(v *request, target string) ([]field, error) {
 			s, err := v.api.ClusterSettings(v.ctx)
 			if err != nil {
@@ -197,7 +197,7 @@ var clusterSettingsOperations = []*operation{
 	{
 		name: "adopt-cluster-settings", permission: rbac.AdoptClusterSettings, label: "Adopt its settings",
 		button: "Adopt settings", title: "Adopt the settings of {}", targetName: nodeName,
-		command: "cryptoserve cluster settings adopt {}", returnURL: clusterSettingsURL, notice: "Cluster settings",
+		command: "cryptoserve cluster settings adopt {}", returnURL: clusterSettingsURL,
 		plan: func(*request, string) ([]string, error) {
 			return []string{
 				"The settings in this node's configuration become the cluster's, with the secrets and certificates " +
@@ -222,7 +222,7 @@ var clusterSettingsOperations = []*operation{
 	{
 		name: "approve-cluster-settings", permission: rbac.ApproveClusterSettings, label: "Approve",
 		title: "Approve the change of the cluster settings", command: "cryptoserve cluster settings approve {}",
-		returnURL: clusterSettingsURL, notice: "Cluster settings", plan: pendingSettingsLines, fields: settingsOptionFields,
+		returnURL: clusterSettingsURL, plan: pendingSettingsLines, fields: settingsOptionFields,
 		deletes: pendingSettingsDelete,
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			s, err := v.api.ClusterSettings(v.ctx)
@@ -240,9 +240,10 @@ var clusterSettingsOperations = []*operation{
 	{
 		name: "reject-cluster-settings", permission: rbac.RejectClusterSettings, label: "Reject",
 		title: "Reject the change of the cluster settings", command: "cryptoserve cluster settings reject {}",
-		returnURL: clusterSettingsURL, notice: "The request was rejected. No changes were made.", plan: pendingSettingsLines,
+		returnURL: clusterSettingsURL, plan: pendingSettingsLines,
 		run: func(v *request, id string, _ formValues) (outcome, error) {
-			return outcome{}, v.api.RejectClusterSettings(v.ctx, wire.RejectClusterSettingsRequest{Request: id})
+			err := v.api.RejectClusterSettings(v.ctx, wire.RejectClusterSettingsRequest{Request: id})
+			return notDone("The request was rejected. No changes were made."), err
 		},
 	},
 }
@@ -318,12 +319,28 @@ func parseSettings(source string) (clustersettings.Values, error) {
 
 // settingsOutcome shows the response to a change. A preview keeps the form open.
 func settingsOutcome(c wire.ClusterSettingsChange, err error) (outcome, error) {
-	result := settingsResult(&c)
 	if c.Outcome == "planned" {
+		result := settingsResult(&c)
 		result.Lines = append(result.Lines, settingChangeLines(c.Changes)...)
 		return outcome{preview: &result}, err
 	}
-	return outcome{sections: []section{{Alerts: []alert{result}, Table: settingChangesTable(c.Changes)}}}, err
+	return savedSettings(&c), err
+}
+
+// savedSettings returns the outcome of a change that was not a preview.
+func savedSettings(c *wire.ClusterSettingsChange) outcome {
+	out := notDone("%s", sentence(c.Summary()))
+	if c.Outcome == "applied" {
+		out = done("%s", sentence(c.Summary()))
+	}
+
+	changes := section{Table: settingChangesTable(c.Changes)}
+	details := settingsResult(c)
+	details.Lines = details.Lines[1:] // the notice has the summary
+	if len(details.Lines) > 0 || details.Next != "" {
+		changes.Alerts = []alert{details}
+	}
+	return out.showing(changes)
 }
 
 // settingsResult summarizes the outcome of a change, its checks and its effects.

@@ -18,6 +18,7 @@ import (
 	"cryptoserve/appliance/console/manual"
 	"cryptoserve/appliance/console/openapi"
 	"cryptoserve/engine/access/quota"
+	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sys/memcache"
 )
 
@@ -55,6 +56,8 @@ type Console struct {
 	origins   *http.CrossOriginProtection
 	sessions  memcache.Cache[[32]byte, *wire.WhoAmIResponse] // keyed by session token hash
 	names     memcache.Cache[string, map[string]string]      // tenant ID -> subject ID -> name
+	// submissions covers the time in which the cluster cannot record them.
+	submissions memcache.Cache[string, entity.SubmissionState]
 	// Semaphores that limit concurrent page requests.
 	userSlots, anonymousSlots chan struct{}
 	// manualSearchSlot limits anonymous searches to one core. It is separate, so that they cannot keep users from signing in.
@@ -108,6 +111,10 @@ func New(api http.Handler, site Site, scratch string, log *slog.Logger) (*Consol
 	c.names, err = otter.New(&otter.Options[string, map[string]string]{
 		MaximumSize: nameCacheSize, ExpiryCalculator: otter.ExpiryWriting[string, map[string]string](cacheTTL),
 	})
+	if err != nil {
+		return nil, err
+	}
+	c.submissions, err = otter.New(&otter.Options[string, entity.SubmissionState]{MaximumSize: submissionCacheSize})
 	if err != nil {
 		return nil, err
 	}
@@ -209,7 +216,7 @@ func (c *Console) authenticated(h handler) http.HandlerFunc {
 			http.Redirect(w, r, first, http.StatusSeeOther) // #nosec G710 -- a page of the console, which validates "next"
 			return
 		}
-		c.serve(v, h)
+		c.serve(v, submittedOnce(h))
 	}
 }
 

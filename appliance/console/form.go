@@ -19,6 +19,7 @@ type formSpec struct {
 	Danger       bool
 	CancelURL    string // target of the Cancel button
 	GeneratesKey bool   // the page shows progress after the form is submitted
+	Repeatable   bool   // console.js lets the user submit it again, as after a download
 	Step         bool   // once the user has submitted such a form, console.js submits the following ones
 	ResetURL     string // target of the link that clears a filter form
 	// Advanced holds the fields of the collapsible group. The group is initially expanded if

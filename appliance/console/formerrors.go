@@ -9,6 +9,7 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/entity"
 )
 
 // formAlert converts an error to an alert to show above the form, so that the user can correct and resubmit the form.
@@ -29,7 +30,7 @@ func (v *request) formAlert(err error, fields ...field) *alert {
 	}
 
 	labeled := *apiErr
-	labeled.Detail = withLabels(fields, apiErr.Detail)
+	labeled.Detail = withLabels(fields, otherInterfaces.ReplaceAllString(apiErr.Detail, "($1)"))
 	labeled.Fields = nil
 
 	var invalid []string
@@ -46,6 +47,9 @@ func (v *request) formAlert(err error, fields ...field) *alert {
 
 	why := v.errorAlert(&labeled)
 	why.Invalid = invalid
+	if v.result == entity.SubmissionUnknown {
+		why.Next = "The operation may have taken effect, or partly. Check the result before you submit the form again."
+	}
 	return why
 }
 
@@ -88,6 +92,9 @@ func labelOf(fields []field, name string) string {
 	}
 	return strings.ReplaceAll(name, "_", " ")
 }
+
+// otherInterfaces matches a flag in parentheses, followed by its equivalents, as in (--force, or the field "force").
+var otherInterfaces = regexp.MustCompile(`\((--[a-z-]+), [^)]*\)`)
 
 // interfaceTerm matches a quoted command, a CLI flag with the word that introduces it, and the API field names that
 // cannot be mistaken for ordinary words.

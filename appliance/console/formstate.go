@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"crypto/rand"
 	"slices"
 	"strings"
 )
@@ -14,17 +13,13 @@ const stateField = "plan"
 type formState struct {
 	content string   // digest of the fields as a whole
 	shown   []string // valueDigest of each field
-	id      string   // random; the same while a form is redisplayed
+	id      string   // see request.formID
 	plan    string   // digest of the operation's effects
 }
 
-// newFormState describes a form that shows the fields. submitted is nil unless the form is redisplayed.
-func newFormState(content string, fields []field, submitted *formValues) formState {
-	s := formState{content: content, id: rand.Text()}
-	if submitted != nil {
-		s.id = cmp.Or(submitted.state().id, s.id)
-	}
-
+// newFormState describes a form that shows the fields.
+func newFormState(id, content string, fields []field) formState {
+	s := formState{content: content, id: id}
 	for _, f := range fields {
 		s.shown = append(s.shown, f.valueDigest())
 	}

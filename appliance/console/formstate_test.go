@@ -23,7 +23,7 @@ func TestStaleFormKeepsEdits(t *testing.T) {
 	opened := form("red", "a\nb", "ann", "")
 	current := form("green", "c", "bob", "yes")
 	input := formValues{url.Values{
-		stateField: {newFormState(digest(opened), opened, nil).String()},
+		stateField: {newFormState("id", digest(opened), opened).String()},
 		"team":     {"blue"}, "description": {"a\r\nb"}, "owner": {"ann"},
 	}}
 
@@ -69,6 +69,7 @@ func TestErrorsNameNoFieldsOrFlags(t *testing.T) {
 		"Wait, or select “Interrupt” to accept it.": {Detail: "wait, or add --interrupt to accept it"},
 		"Repeat it with “Lose them”.":               {Detail: "repeat it with --lose-backups"},
 		"Run 'cryptoserve node --interrupt'.":       {Detail: "run 'cryptoserve node --interrupt'"},
+		"Force it (“Lose them”).":                   {Detail: `force it (--lose-backups, or the field "lose_backups")`},
 		"Rename a--b.":                              {Detail: "rename a--b"},
 		"Rate limit: is too high.":                  invalid("settings.subject_rate", "is too high"),
 		"Roles: select at least one.":               invalid("roles", "must not be null"),

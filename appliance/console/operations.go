@@ -152,6 +152,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	}
 	p := &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: why, ManualURL: a.manualURL()}
 	f := &formSpec{URL: a.formURL(v, target), Button: a.button, Danger: a.destructive(), CancelURL: a.backURL(v, target)}
+	f.Repeatable = a.onlyReads()
 	f.GeneratesKey = slices.Contains([]rbac.Action{rbac.CreateKey, rbac.RotateKey, rbac.RotateMasterKey}, a.permission)
 	if f.Button == "" {
 		f.Button = a.label
@@ -168,7 +169,7 @@ func (a *operation) page(v *request, target string, submitted *formValues, why *
 	}
 	hasInputs := len(f.Fields) > 0 // before the confirmation, which changes no result
 
-	state := newFormState(digest(f.Fields), f.Fields, submitted)
+	state := newFormState(v.formID(), digest(f.Fields), f.Fields)
 	state.plan = planDigest
 	f.Hidden = []field{{Name: stateField, Value: state.String()}}
 	if why != nil && why.Override != "" {
@@ -229,6 +230,9 @@ func (a *operation) level() rbac.Confirmation {
 	}
 	return rbac.NoConfirm
 }
+
+// onlyReads reports whether submitting the form again is harmless.
+func (a *operation) onlyReads() bool { return a.permission.Event() == rbac.EventRead }
 
 func (a *operation) destructive() bool {
 	row := impact.Find(a.planName)

@@ -112,11 +112,13 @@ const liveURL = `data-live="([^"]+)`
 
 func TestRollingRestart(t *testing.T) {
 	s := newProcedureSite(t)
-	first := s.open("/console/procedures/restart?node=node-10&node=node-2", nil, "Start restart")
+	const start = "/console/procedures/restart?node=node-10&node=node-2"
+	first, otherTab := s.open(start, nil, "Start restart"), s.open(start, nil, "Start restart")
 	s.wantWrites("")
 	live := s.find(s.submit(first, "node-2 has not stopped yet"), liveURL)
 	s.cluster.Members[1].Process.ID = "new"
-	s.submit(first, "has moved on")
+	s.submit(first, "was not repeated")
+	s.submit(otherTab, "has moved on")
 	second := s.open(live, nil, "data-step")
 	s.responses["restart"] = wire.Problem{Status: http.StatusServiceUnavailable, Code: "unavailable", Detail: "no quorum"}
 	s.submit(second, `alert warn" role="status"><p>No quorum.`)
@@ -314,7 +316,7 @@ func TestSettingsAsYAMLKeepTheInput(t *testing.T) {
 	s := newProcedureSite(t)
 	form := s.plan(s.open(edit, nil, ""))
 	rejecting := func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet {
+		if !isWrite(r) {
 			s.serveAPI(w, r)
 			return
 		}

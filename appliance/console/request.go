@@ -39,6 +39,10 @@ type request struct {
 	freeSlot func()
 	// sentWrite is set once the page has sent a write to the API.
 	sentWrite atomic.Bool
+	// mayHaveWritten is set once a write has succeeded or has an unknown outcome.
+	mayHaveWritten atomic.Bool
+	// result is what became of the submitted form. If the handler leaves it empty, failureState applies.
+	result entity.SubmissionState
 	// showsOutage is set if the page reports that the node is sealed or has failed.
 	showsOutage bool
 }

@@ -6,15 +6,17 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/entity"
 )
 
 // runOperation handles the submitted form of an operation.
 func runOperation(v *request) (*page, error) {
-	a := operationsByName[v.pathValue("act")]
+	a := v.operation()
 	if a == nil {
 		return nil, errNotFound
 	}
 	v.permission = a.permission
+	v.result = entity.SubmissionReleased // until it runs
 	target := v.pathValue("target")
 	submitted := formValues{v.r.PostForm}
 
@@ -48,7 +50,7 @@ func runOperation(v *request) (*page, error) {
 	}
 
 	submitted.restore(fields)
-	out, err := a.run(v, target, submitted)
+	out, err := a.perform(v, target, submitted)
 	if err != nil {
 		if why := v.formAlert(err, withSubmitted(fields, submitted)...); why != nil {
 			return a.page(v, target, &submitted, why)
@@ -59,6 +61,36 @@ func runOperation(v *request) (*page, error) {
 		return a.page(v, target, &submitted, out.preview)
 	}
 	return a.resultPage(v, target, name, out), nil
+}
+
+// perform runs the operation, and notes what became of the submission.
+func (a *operation) perform(v *request, target string, submitted formValues) (outcome, error) {
+	v.result = "" // in case of a panic
+	v.mayHaveWritten.Store(false)
+	out, err := a.run(v, target, submitted)
+
+	switch {
+	case !v.mayHaveWritten.Load():
+		v.result = entity.SubmissionReleased
+	case err != nil:
+		v.result = entity.SubmissionUnknown
+	default:
+		v.result = out.submissionState()
+	}
+	return out, err
+}
+
+func (o outcome) submissionState() entity.SubmissionState {
+	switch {
+	case o.preview != nil, o.sent:
+		return entity.SubmissionReleased
+	case o.approval != nil:
+		return entity.SubmissionRequested
+	case o.notice.Level == "notice":
+		return entity.SubmissionAccepted
+	default:
+		return entity.SubmissionDone
+	}
 }
 
 // resultPage shows the outcome of an operation. It returns nil if the response has been written.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"cryptoserve/api/client"
@@ -65,21 +66,25 @@ func formatRate(r wire.Rate) string {
 var approvable = []string{"key.destroy", "tenant.delete", "kmip-client.enroll", "settings.change"}
 
 var settingsOperations = []*operation{{
-	name: "change-settings", permission: rbac.ChangeSettings, label: "Edit", title: "Edit limits and approvals", button: "Save", planName: "settings.change",
-	command: "cryptoserve settings set FILE", returnURL: func(string) string { return pageURL("settings") }, notice: "The settings were saved and apply on all nodes.",
+	name: "change-settings", permission: rbac.ChangeSettings, label: "Edit", title: "Edit limits and approvals", button: "Save",
+	planName:  "settings.change",
+	command:   "cryptoserve settings set FILE",
+	returnURL: func(string) string { return pageURL("settings") },
 	fields: func(v *request, _ string) ([]field, error) {
 		s, err := readEdited(v, v.api.Settings)
 		if err != nil {
 			return nil, err
 		}
-		number := func(name, label string, value int) field {
-			return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(value)}
+		number := func(name, label string, value int, aliases ...string) field {
+			return field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(value), Aliases: aliases}
 		}
 		fields := []field{
-			number("subject", "Rate limit per application or user (requests/s; 0 for no limit)", int(s.SubjectRate.PerSecond)), number("subject-burst", "Burst per application or user (requests)", int(s.SubjectRate.Burst)),
-			number("context", "Rate limit per context (requests/s; 0 for no limit)", int(s.ContextRate.PerSecond)), number("context-burst", "Burst per context (requests)", int(s.ContextRate.Burst)),
-			number("wait", "Key destruction waiting period (days)", waitDaysOrDefault(s.DestroyWaitDays)),
-			number("resident", "Resident key versions (maximum)", int(s.ResidentKeyLimit)),
+			number("subject", "Rate limit per application or user (requests/s; 0 for no limit)", int(s.SubjectRate.PerSecond), "subject_rate"),
+			number("subject-burst", "Burst per application or user (requests)", int(s.SubjectRate.Burst), "subject_rate.burst"),
+			number("context", "Rate limit per context (requests/s; 0 for no limit)", int(s.ContextRate.PerSecond), "context_rate"),
+			number("context-burst", "Burst per context (requests)", int(s.ContextRate.Burst), "context_rate.burst"),
+			number("wait", "Key destruction waiting period (days)", waitDaysOrDefault(s.DestroyWaitDays), "destroy_wait_days"),
+			number("resident", "Resident key versions (maximum)", int(s.ResidentKeyLimit), "resident_key_limit"),
 		}
 		for _, name := range approvable {
 			needed := 0
@@ -153,15 +158,30 @@ func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 	}
 	ctx := client.WithBase(v.ctx, s)
 
+	edited := func(name string) bool { return f.Has(name) && !f.unchanged(name) }
+	passkeysEdited := v.user.PasskeyAddress != "" && !f.unchanged(passkeyRoles)
+	if !passkeysEdited && !slices.ContainsFunc(append(tenantNumbers(), operatorScope, transitFormat), edited) {
+		return notDone("Nothing changed."), nil
+	}
+
 	numbers := map[string]int{}
 	for _, name := range tenantNumbers() {
 		if numbers[name], err = f.number(name); err != nil {
 			return outcome{}, err
 		}
 	}
+	for _, name := range []string{"wait", "resident"} { // the API would take 0 for the default
+		if f.Has(name) && numbers[name] == 0 {
+			return outcome{}, &fieldError{name, "must be at least 1"}
+		}
+	}
+
 	s.SubjectRate = wire.Rate{PerSecond: uint32(numbers["subject"]), Burst: uint32(numbers["subject-burst"])} //nolint:gosec // formValues.number checks the range
 	s.ContextRate = wire.Rate{PerSecond: uint32(numbers["context"]), Burst: uint32(numbers["context-burst"])} //nolint:gosec // formValues.number checks the range
-	s.DestroyWaitDays, s.OperatorAuditScope = numbers["wait"], f.text(operatorScope)
+	s.OperatorAuditScope = f.text(operatorScope)
+	if edited("wait") {
+		s.DestroyWaitDays = numbers["wait"]
+	}
 	s.ResidentKeyLimit = uint32(numbers["resident"]) //nolint:gosec // formValues.number checks the range
 	if value := f.text(transitFormat); value != "" {
 		s.ForbidTransitFormat = new(value == "forbidden")
@@ -176,7 +196,10 @@ func changeSettings(v *request, _ string, f formValues) (outcome, error) {
 		s.PasskeyRoles = append([]string{}, f.Values[passkeyRoles]...) // non-nil, so an empty list clears the setting
 	}
 	changed, err := v.api.ChangeSettings(ctx, wire.ChangeSettingsRequest{Settings: s, Reason: f.text("reason")})
-	return outcome{approval: changed.Approval}, err
+	if changed.Approval != nil {
+		return outcome{approval: changed.Approval}, err
+	}
+	return done("The settings were saved and apply on all nodes."), err
 }
 
 func algorithmsPage(v *request) (*page, error) {

@@ -162,6 +162,7 @@ func submitSettings(v *request) (*page, error) {
 	change.Force = !change.DryRun && e.input.forced()
 	result, err := v.api.ChangeClusterSettings(v.ctx, change)
 	if err != nil {
+		v.result = v.failureState()
 		if !change.DryRun {
 			e.tested, e.warned = tested, true
 			e.risky = errors.Is(err, client.ErrConflict)
@@ -171,9 +172,10 @@ func submitSettings(v *request) (*page, error) {
 	}
 	showEffectiveValues(&e.settings, result.Changes)
 	if !change.DryRun {
-		done := section{Alerts: []alert{settingsResult(&result)}, Table: settingChangesTable(result.Changes)}
-		done.Buttons = []link{{Text: "Continue", URL: settingsGroupURL(e.group), Primary: true}}
-		return &page{Title: e.group.Title, Sections: []section{done}}, nil
+		saved := savedSettings(&result)
+		v.result = saved.submissionState()
+		next := section{Buttons: []link{{Text: "Continue", URL: settingsGroupURL(e.group), Primary: true}}}
+		return &page{Title: e.group.Title, Alert: saved.notice.alert(), Sections: append(saved.sections, next)}, nil
 	}
 	e.tested, e.warned = tested, len(result.Warnings) > 0 || replaces != nil
 	e.deletes = slices.ContainsFunc(result.Changes, deletesData)
@@ -274,6 +276,7 @@ func (e *settingsEditor) rejectedPage(err error) (*page, error) {
 	for _, f := range e.fields {
 		labels = append(labels, field{Name: e.key(f), Label: f.Label()})
 	}
+	labels = append(labels, forceField(settingsRisks))
 	if why := e.v.formAlert(err, labels...); why != nil {
 		return e.page(why), nil
 	}

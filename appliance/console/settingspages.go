@@ -94,7 +94,7 @@ func (e *settingsEditor) page(why *alert, sections ...section) *page {
 		p.Lead = "An empty field uses its value from initial setup, or else its default."
 	}
 
-	state := newFormState(e.storedDigest(), e.storedFields(), &e.input)
+	state := newFormState(e.v.formID(), e.storedDigest(), e.storedFields())
 	form := &settingsForm{
 		URL: e.v.r.URL.RequestURI(), CancelURL: p.Parent.URL, Plan: state.String(), Tested: e.tested,
 		ReadOnly: !e.v.can(rbac.ChangeClusterSettings), Remove: e.remove, Deletes: e.deletes,

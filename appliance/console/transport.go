@@ -3,10 +3,14 @@ package console
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
 	"time"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/fault"
 )
 
 // localTransport is an http.RoundTripper that calls the node's API handler in process. Each API request carries the
@@ -41,6 +45,10 @@ func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error)
 
 	out := &responseBuffer{header: http.Header{}, status: http.StatusOK, browser: v.w}
 	defer func() {
+		if isWrite(r) && !isDryRun(r) && !out.rejected() {
+			v.mayHaveWritten.Store(true)
+		}
+
 		if p := recover(); p == http.ErrAbortHandler { //nolint:errorlint // a panic value is compared as net/http does
 			err = errResponseAborted
 		} else if p != nil {
@@ -57,12 +65,35 @@ func (t localTransport) RoundTrip(r *http.Request) (_ *http.Response, err error)
 	}, nil
 }
 
+// isDryRun reports whether a request only asks for a preview.
+func isDryRun(r *http.Request) bool {
+	if r.GetBody == nil {
+		return false
+	}
+
+	var options struct {
+		DryRun bool `json:"dry_run"`
+	}
+	body, err := r.GetBody()
+	return err == nil && json.NewDecoder(body).Decode(&options) == nil && options.DryRun
+}
+
 // responseBuffer is an http.ResponseWriter that buffers the response.
 type responseBuffer struct {
 	header  http.Header
 	status  int
 	body    bytes.Buffer
 	browser http.ResponseWriter
+}
+
+// rejected reports whether the response guarantees that the request had no effect.
+func (a *responseBuffer) rejected() bool {
+	if a.status < http.StatusInternalServerError {
+		return a.status >= http.StatusBadRequest
+	}
+
+	var problem wire.Problem
+	return json.Unmarshal(a.body.Bytes(), &problem) == nil && problem.Code == fault.StaleReplica.Code()
 }
 
 // SetWriteDeadline lets a slow API operation, such as key generation, extend the deadline of the page that waits for

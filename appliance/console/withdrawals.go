@@ -26,4 +26,6 @@ func confirmingWithdrawal(h handler) handler {
 	}
 }
 
-func isWrite(r *http.Request) bool { return r.Method != http.MethodGet && r.URL.Path != "/api/v1/plan" }
+func isWrite(r *http.Request) bool {
+	return r.Method != http.MethodGet && r.URL.Path != "/api/v1/plan" && r.URL.Path != submissionsPath
+}

@@ -145,6 +145,28 @@ function keygenForms(root) {
   }
 }
 
+// The browser would show only the response to the second of two submissions, which has no one-time secret.
+const sentForms = new Set();
+document.addEventListener("submit", (event) => {
+  if (!sentForms.has(event.target)) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, { capture: true });
+// Back loads a form anew. It gets the ID that it was sent with, so that the node recognizes a repeat.
+const formID = /(?<=^[^~]*~[^~]*~)[^.]*/; // see formState
+addEventListener("submit", ({ target: form, defaultPrevented }) => {
+  if (!form.elements.plan || defaultPrevented || "repeatable" in form.dataset) return;
+  sentForms.add(form);
+  history.replaceState({ sentID: formID.exec(form.elements.plan.value)?.[0] }, "");
+});
+addEventListener("pageshow", () => {
+  sentForms.clear();
+  const state = document.querySelector("input[name=plan]");
+  const returned = performance.getEntriesByType("navigation")[0]?.type === "back_forward";
+  if (state && returned && history.state?.sentID) state.value = state.value.replace(formID, history.state.sentID);
+});
+window.navigation?.addEventListener("navigateerror", () => sentForms.clear()); // the user has stopped loading
+
 // pickers updates the suggestions of each picker after a pause in typing.
 function pickers(root) {
   for (const input of root.querySelectorAll("input[data-picker]")) {
@@ -402,6 +424,9 @@ function watchNode(mode) {
   setTimeout(keepProbing, probeEvery);
 }
 
+// contentOf returns a page's markup without the state of its forms, whose ID differs each time.
+const contentOf = (main) => main.innerHTML.replaceAll(/name="plan" value="[^"]*"/g, "");
+
 // A procedure's page reloads its content while main has data-live. Once the user has submitted a step, the following
 // steps are submitted too. That consent is kept only in memory, so no link can start a procedure.
 function followProcedure() {
@@ -411,7 +436,7 @@ function followProcedure() {
   const pause = Object.assign(document.createElement("button"), { type: "button", textContent: "Pause" });
   const patience = 300000; // a forgotten tab must not restart a node hours later
   const checked = new Map();
-  let running = false, busy = false, shown = main.innerHTML, clicked, timer, lastStep;
+  let running = false, busy = false, shown = contentOf(main), clicked, timer, lastStep;
   const report = (text, level = "notice") => {
     status.className = "alert " + level;
     if (status.textContent !== text) status.textContent = text;
@@ -437,8 +462,11 @@ function followProcedure() {
     report([...rejection?.children ?? []].map((p) => p.textContent).join(" "), running ? "warn" : "bad");
   };
   const show = (next) => {
-    if (next.innerHTML !== shown) {
-      shown = next.innerHTML;
+    if (contentOf(next) === shown) {
+      const states = next.querySelectorAll("input[name=plan]");
+      main.querySelectorAll("input[name=plan]").forEach((input, i) => { input.value = states[i].value; });
+    } else {
+      shown = contentOf(next);
       enhance(next);
       main.replaceChildren(...next.childNodes);
       for (const box of main.querySelectorAll("input[type=checkbox]")) box.checked = checked.get(box.name) ?? box.checked;

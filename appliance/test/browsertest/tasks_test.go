@@ -55,6 +55,7 @@ func TestEverydayTasks(t *testing.T) {
 	w.findWhoDecrypted()
 	w.rotate()
 	w.addUser()
+	w.repeatInvitation()
 	w.enrollKMIPClient()
 	w.useSecret()
 	w.backUp()

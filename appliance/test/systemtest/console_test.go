@@ -241,6 +241,7 @@ func TestConsoleActs(t *testing.T) {
 			t.Errorf("%s: notice shown = %t, want it once, on the context's page", visit.path, !visit.notice)
 		}
 	}
+	made.Set("plan", b.plan("/console/do/create-context/").Get("plan"))
 	if resp, text = b.open("/console/do/create-context/", made); resp.StatusCode != http.StatusOK || !strings.Contains(text, `value="invoices"`) {
 		t.Errorf("the same name again: %s, want the form with what was typed: %s", resp.Status, text)
 	}
@@ -256,6 +257,7 @@ func TestConsoleActs(t *testing.T) {
 		t.Errorf("rotate: %s, %d versions", resp.Status, versions())
 	}
 	// Make the displayed plan stale before the form is submitted.
+	rotate = b.plan("/console/do/rotate-context/invoices")
 	postCreated[wire.IssuedApplication](d.as("owner.token"), "/api/v1/applications", wire.CreateApplicationRequest{
 		Name: "till", Grants: []wire.Grant{{Context: "invoices", Encrypt: true}},
 	})
@@ -521,7 +523,17 @@ var (
 // keep their defaults. submit returns the response body, and the error or warning if the form was rejected.
 func (b *browser) submit(path string, changes ...string) (text, rejection string) {
 	b.t.Helper()
-	_, text = b.open(path, nil)
+	resp, text := b.open(path, b.fill(path, changes...))
+	if resp.StatusCode >= http.StatusBadRequest || planField.MatchString(text) {
+		rejection = resp.Status + " " + failures.FindString(text)
+	}
+	return text, rejection
+}
+
+// fill opens a form and returns what submit would send.
+func (b *browser) fill(path string, changes ...string) url.Values {
+	b.t.Helper()
+	_, text := b.open(path, nil)
 	_, text, _ = strings.Cut(text, "<main")
 	text, _, _ = strings.Cut(text, "</main>")
 	form := url.Values{}
@@ -548,11 +560,7 @@ func (b *browser) submit(path string, changes ...string) (text, rejection string
 		}
 		form.Set(changes[i], changes[i+1])
 	}
-	resp, text := b.open(path, form)
-	if resp.StatusCode >= http.StatusBadRequest || planField.MatchString(text) {
-		rejection = resp.Status + " " + failures.FindString(text)
-	}
-	return text, rejection
+	return form
 }
 
 // TestConsoleFormDefaults submits forms with their default values. It fills in only required fields that have no default.

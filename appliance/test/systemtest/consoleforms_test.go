@@ -54,7 +54,7 @@ func TestConsoleForms(t *testing.T) {
 
 	create := "/console/do/create-credential-file/" + id
 	form := b.plan(create)
-	for _, want := range []string{"private_key", "No changes were made"} { // the user reloads the result
+	for _, want := range []string{"private_key", "already done"} { // the user reloads the result
 		if _, text := b.open(create, form); !strings.Contains(text, want) {
 			t.Errorf("the response lacks %q", want)
 		}

@@ -21,7 +21,7 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-// TestConsoleManagesAnotherNode uses one node's console for a second node's page and certificate, and for downloads.
+// TestConsoleManagesAnotherNode uses one node's console for a second node's page and certificate, for repeated forms and for downloads.
 // It runs alone, because its forms are not retried after an election.
 func TestConsoleManagesAnotherNode(t *testing.T) {
 	testenv.Slow(t)
@@ -29,7 +29,7 @@ func TestConsoleManagesAnotherNode(t *testing.T) {
 	noError(t, os.WriteFile(settings, []byte("names: [127.0.0.1, keys.example.com]\n"), 0o600))
 	d := start(t, dir, memberArgs(t, dir)...)
 	owner, b := d.retrying(d.file("owner.token")), browse(t, d, d.file("owner.token"))
-	joinNode(t, owner, "node-2", "--config", settings)
+	second := joinNode(t, owner, "node-2", "--config", settings)
 	var id string
 	waitFor(t, "two healthy voters", func() bool {
 		c := requestOK[wire.Cluster](owner, http.MethodGet, "/api/v1/cluster", nil)
@@ -40,6 +40,7 @@ func TestConsoleManagesAnotherNode(t *testing.T) {
 		}
 		return c.Healthy == 2 && id != ""
 	})
+	b.repeatForms(owner, browse(t, second, b.token))
 	b.replaceCertificate(owner, id)
 	b.download()
 }

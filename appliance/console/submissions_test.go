@@ -1,0 +1,88 @@
+package console
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+)
+
+// TestRepeatDependsOnFirstOutcome uses a cluster that records no submissions, as before an upgrade is finalized.
+func TestRepeatDependsOnFirstOutcome(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		statuses []int // of the operation's writes
+		out      outcome
+		want     string // empty if the repeat runs
+	}{
+		{"done", []int{200}, done("Done."), "already done"},
+		{"requested", []int{200}, outcome{approval: &wire.Approval{}}, "already requested"},
+		{"scheduled", []int{200}, notDone("Scheduled."), "already submitted and processed"},
+		{"previewed", []int{200}, outcome{preview: &alert{}}, ""},
+		{"rejected", []int{409}, outcome{}, ""},
+		{"timed out", []int{503}, outcome{}, "outcome is unknown"},
+		{"partly done", []int{200, 409}, outcome{}, "outcome is unknown"},
+	} {
+		writes := 0
+		first := visitWith(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(c.statuses[writes%len(c.statuses)])
+			_, _ = w.Write([]byte("{}"))
+			writes++
+		}, "/")
+		op := &operation{permission: rbac.EndSession, run: func(v *request, _ string, _ formValues) (_ outcome, err error) {
+			for range c.statuses {
+				err = v.api.EndSession(v.ctx, "id")
+			}
+			return c.out, err
+		}}
+		form := url.Values{stateField: {newFormState(first.formID(), "", nil).String()}}
+
+		submit := func(token string) string {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", http.NoBody)
+			r.AddCookie(&http.Cookie{Name: sessionCookie, Value: token})
+			r.PostForm = form
+			p, err := submittedOnce(func(v *request) (*page, error) {
+				_, _ = op.perform(v, "", formValues{form})
+				return &page{Alert: &alert{}}, nil
+			})(first.console.newRequest(httptest.NewRecorder(), r))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return strings.Join(p.Alert.Lines, " ")
+		}
+
+		submit(first.token())
+		got := submit(first.token())
+		if ranAgain := writes > len(c.statuses); ranAgain != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: the repeat ran: %t, and says %q, want %q", c.name, ranAgain, got, c.want)
+		}
+		if got := submit("next session"); !strings.Contains(got, "earlier session") {
+			t.Errorf("%s: after another login, the repeat says %q", c.name, got)
+		}
+	}
+}
+
+func TestOnlyRecoveryFormsRunWithoutARecord(t *testing.T) {
+	for name, wantRun := range map[string]bool{"restart-node": true, "test-policy": true, "issue-opaque-token": false} {
+		v := visitWith(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}, "/", rbac.RecordSubmission)
+		v.r.Method = http.MethodPost
+		v.r.SetPathValue("act", name)
+		v.r.PostForm = url.Values{stateField: {newFormState(v.formID(), "", nil).String()}}
+
+		ran := false
+		_, err := submittedOnce(func(*request) (*page, error) {
+			ran = true
+			return &page{}, nil
+		})(v)
+		if ran != wantRun || (err == nil) != wantRun {
+			t.Errorf("%s: ran = %t, error = %v", name, ran, err)
+		}
+	}
+}
