@@ -91,7 +91,7 @@ func (a *administration) replaceNode() {
 	a.inspect(b, "replace-checks")
 	b.choose("Remove")
 	b.submit("Remove")
-	b.requireText("The node was removed")
+	b.requireText("was removed from the cluster")
 	b.choose("Invite node", "Invite node")
 	h, _, fingerprint := a.requestJoin(a.submatch(`(csj1_[\w-]+)`, b.codeBlock("Join command")))
 	b.choose("Continue")

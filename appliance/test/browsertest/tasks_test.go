@@ -403,7 +403,7 @@ func (w *workday) removeFailedNode() {
 	b.forbidText("RPC", "deadline exceeded")
 	b.fillIn("confirm", "node-3")
 	b.confirm("Remove")
-	b.requireText("The node was removed")
+	b.requireText("was removed from the cluster")
 	b.forbidText("unreachable")
 	w.requireDecrypts(w.till, w.runCLI(w.till, "hello", "encrypt", "--context", "cards"))
 }
