@@ -325,7 +325,7 @@ func (w *workday) approve() {
 	b.fillIn("approvers-key.destroy", "1")
 	b.fillIn("approvers-settings.change", "1")
 	b.follow("Save", "Contexts", "cards")
-	version := b.found(`(?m)^1\t.*(key_cards_[0-9a-f]+)`)
+	version := b.found(`(?ms)^1\t.*?(key_cards_[0-9a-f]+)`)
 	b.follow(version, "Destroy")
 	b.fillIn("reason", "all data was re-encrypted")
 	b.check("force", "yes") // the version was used a moment ago
