@@ -37,7 +37,8 @@ var editApplicationOperation = &operation{
 			return outcome{}, err
 		}
 
-		team, description := f.text("team"), f.text("description")
+		team := f.text("team")
+		description := f.text("description")
 		if team == a.Team && description == a.Description {
 			return notDone("Nothing changed: %s already has these values.", a.Name), nil
 		}

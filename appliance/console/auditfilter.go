@@ -97,7 +97,8 @@ func (f auditFilter) query(now time.Time) wire.AuditQuery {
 // laterStart returns the later of two starts of a period. It returns invalid text as it is, for the API to reject.
 func laterStart(from string, preset time.Time) string {
 	at, err := time.Parse(time.RFC3339, from)
-	if from == "" || err == nil && at.Before(preset) {
+	earlier := err == nil && at.Before(preset)
+	if from == "" || earlier {
 		return preset.UTC().Format(time.RFC3339)
 	}
 	return from

@@ -31,7 +31,8 @@ func isHousekeeping(r *wire.AuditRecord, viewer string) bool {
 		return action == rbac.RedeemDevice && r.Code == fault.Conflict.Code() // a CLI login polls until it is decided
 	}
 
-	polled := slices.Contains(dashboardReads, action) || action == rbac.SearchAudit && slices.Contains(dashboardSearches, r.Resource)
+	dashboardSearch := action == rbac.SearchAudit && slices.Contains(dashboardSearches, r.Resource)
+	polled := dashboardSearch || slices.Contains(dashboardReads, action)
 	return polled || slices.Contains(housekeepingActions, action) || isRoutineRead(r, viewer)
 }
 

@@ -96,7 +96,8 @@ func parseLayers(f formValues, stored *wire.Layers) (*wire.Layers, error) {
 	if err != nil {
 		return nil, err
 	}
-	kinds, sensitivity := f.Values["kinds"], f.text("sensitivity")
+	kinds := f.Values["kinds"]
+	sensitivity := f.text("sensitivity")
 	if sensitivity == "" && len(kinds) == 0 && years == 0 {
 		return nil, nil //nolint:nilnil // no classification
 	}

@@ -67,7 +67,8 @@ print(crypto.decrypt_string(ciphertext, context="{context}"))`
 // exampleSections shows how to encrypt and decrypt with a credential file in the working directory.
 func exampleSections(issued *wire.IssuedApplication, content *credentials.App) []section {
 	var sections []section
-	a, contextName := &issued.Application, "CONTEXT"
+	a := &issued.Application
+	contextName := "CONTEXT"
 	granted := slices.IndexFunc(a.Grants, func(g wire.Grant) bool { return g.Encrypt && g.Decrypt })
 	if granted >= 0 {
 		contextName = a.Grants[granted].Context
@@ -101,14 +102,16 @@ func exampleSections(issued *wire.IssuedApplication, content *credentials.App) [
 
 // contextExample shows how to encrypt and decrypt in a context, with commands that the user's roles allow.
 func contextExample(v *request, c *wire.Context) section {
-	name, app := interview.ShellQuote(c.Name), interview.ShellQuote("try-"+c.Name)
+	name := interview.ShellQuote(c.Name)
+	app := interview.ShellQuote("try-" + c.Name)
 	text := "Log in with the CLI, then register a test application and encrypt and decrypt with its credential file."
 	register := "cryptoserve app register " + app + " --context " + name + " --out-dir " + app + "\n"
 	file := app + "/app_*.json"
 	if !rbac.MayGrant(v.roles(), &entity.Context{SelfService: c.SelfService}) {
 		text = "Ask an administrator to run 'cryptoserve app grant APPLICATION " + name + " --add', and replace FILE with " +
 			"that application's credential file."
-		register, file = "", "FILE"
+		register = ""
+		file = "FILE"
 	}
 
 	options := "--context " + name + " --token-file " + file

@@ -78,7 +78,8 @@ func budgetFields(stored *wire.GrantBudget) []field {
 // budget reads budgetFields. An empty field never lifts a limit, neither a stored one nor the tenant's default.
 func (f formValues) budget(stored *wire.GrantBudget) (*wire.GrantBudget, error) {
 	empty := f.text("records") == "" && f.text("bytes") == "" && f.text("seconds") == ""
-	if f.checked("remove_budget") || empty && stored == nil {
+	neverSet := empty && stored == nil
+	if f.checked("remove_budget") || neverSet {
 		return nil, nil //nolint:nilnil // the tenant's default applies
 	}
 

@@ -271,7 +271,8 @@ func changeGrant(
 // grantOutcome describes how the named grant differs after an update.
 func grantOutcome(name string, before, after []grantspec.Spec) outcome {
 	const renew = "A client that is still denied needs a new access token."
-	was, is := grantspec.Index(before, name), grantspec.Index(after, name)
+	was := grantspec.Index(before, name)
+	is := grantspec.Index(after, name)
 
 	switch {
 	case is < 0:

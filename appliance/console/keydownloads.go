@@ -19,7 +19,8 @@ func publicKeySections(v *request, k *wire.Key, versionID string) []section {
 	}
 	ver := &k.Versions[i]
 
-	label, name := fmt.Sprint("Version ", ver.Version), fmt.Sprintf("%s-v%d", k.Name, ver.Version)
+	label := fmt.Sprint("Version ", ver.Version)
+	name := fmt.Sprintf("%s-v%d", k.Name, ver.Version)
 	download := &code{Label: label + ", raw key in Base64", Text: base64.StdEncoding.EncodeToString(ver.PublicKey), File: name + ".b64"}
 
 	// Some algorithms have no PEM form, and after a restore the number can refer to another version.

@@ -25,7 +25,13 @@ type notice struct {
 	Text  string
 }
 
-func (n notice) alert() *alert { return &alert{Level: n.Level, Lines: []string{n.Text}} }
+// alert returns nil for an operation whose sections are its whole result.
+func (n notice) alert() *alert {
+	if n.Text == "" {
+		return nil
+	}
+	return &alert{Level: n.Level, Lines: []string{n.Text}}
+}
 
 // done returns the outcome of an operation that has taken effect.
 func done(format string, args ...any) outcome {

@@ -61,8 +61,6 @@ type operation struct {
 	run    func(v *request, target string, f formValues) (outcome, error)
 	// returnURL returns the page that shows the result.
 	returnURL func(target string) string
-	// notice is shown if the outcome has none.
-	notice string
 	// arguments, if set, returns the words that replace {} in command.
 	arguments func(target string) []string
 }

@@ -96,7 +96,6 @@ func (o outcome) submissionState() entity.SubmissionState {
 // resultPage shows the outcome of an operation. It returns nil if the response has been written.
 func (a *operation) resultPage(v *request, target, name string, out outcome) *page {
 	back := cmp.Or(out.returnURL, a.backURL(v, target))
-	result := cmp.Or(out.notice, notice{"good", cmp.Or(a.notice, "Done.")})
 
 	switch {
 	case out.sent:
@@ -109,9 +108,9 @@ func (a *operation) resultPage(v *request, target, name string, out outcome) *pa
 		if next := out.sections[len(out.sections)-1].Form; next == nil || next.CancelURL == "" { // no other way back
 			out.sections = append(out.sections, section{Buttons: []link{{Text: "Continue", URL: back, Primary: true}}})
 		}
-		return &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: result.alert(), Sections: out.sections}
+		return &page{Title: strings.ReplaceAll(a.title, "{}", name), Alert: out.notice.alert(), Sections: out.sections}
 	default:
-		v.redirectWithNotice(back, result)
+		v.redirectWithNotice(back, out.notice)
 		return nil
 	}
 }

@@ -8,7 +8,8 @@ import (
 func tenantsPage(v *request) (*page, error) {
 	t := &table{Columns: []string{"Tenant", "Status", "Created", "Scheduled deletion", ""}}
 	err := fillTable(v, t, v.api.AllTenants, func(one *wire.Tenant) []cell {
-		status, deletion := stateCell(one.Status), timeCell(one.DeleteAt)
+		status := stateCell(one.Status)
+		deletion := timeCell(one.DeleteAt)
 		if r := one.DeletionRequest; r != nil {
 			status = cell{Text: "deletion requested", State: "warn", Note: one.Status}
 			deletion = cell{Text: "View request", URL: tenantDeletionURL(r.ID)}

@@ -202,7 +202,8 @@ func certificateTile(o *wire.Overview, c *wire.Cluster, now time.Time) tile {
 	if expiry.IsZero() {
 		return t.unknown("No node reported its certificates")
 	}
-	value, detail := "in "+formatDuration(expiry.Sub(now)), certificateTypes[use]+", "+timeCell(expiry.Format(time.RFC3339)).Text
+	value := "in " + formatDuration(expiry.Sub(now))
+	detail := certificateTypes[use] + ", " + timeCell(expiry.Format(time.RFC3339)).Text
 	switch total := len(activeMembers(c)); {
 	case !expiry.After(now):
 		return t.with("bad", "Expired", detail)

@@ -194,7 +194,8 @@ func (p *checkPass) run(ctx context.Context) (*checkResult, error) {
 	awaitsKey := p.f.awaitsMasterKey() // first, because the key may arrive during a read
 	for i, run := range expected {
 		found, err := p.retrieve(ctx, run)
-		if errors.Is(err, fault.HSMUnavailable) || awaitsKey && errors.Is(err, backupfile.ErrWrongKey) {
+		keyNotReceived := awaitsKey && errors.Is(err, backupfile.ErrWrongKey)
+		if errors.Is(err, fault.HSMUnavailable) || keyNotReceived {
 			return nil, err
 		}
 		if result.expected == nil {

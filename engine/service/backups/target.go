@@ -83,7 +83,8 @@ func (s *Service) target(name string) (*BackupTarget, error) {
 	}
 	var names []string
 	for i := range targets {
-		if targets[i].Name == name || len(targets) == 1 && targets[i].Name == s.scheduledName(name) {
+		servesSchedule := len(targets) == 1 && targets[i].Name == s.scheduledName(name)
+		if targets[i].Name == name || servesSchedule {
 			return &targets[i], nil
 		}
 		names = append(names, targets[i].Name)

@@ -59,7 +59,8 @@ func newUseDecoder(tenant usecase.TenantView) *useDecoder {
 
 // replays reports whether a call or batch item with the given error code and cause counts.
 func (p *useDecoder) replays(code, cause any) bool {
-	return code == "" || p.withDenied && cause == string(policyeval.CausePolicy)
+	deniedByPolicy := cause == string(policyeval.CausePolicy)
+	return code == "" || p.withDenied && deniedByPolicy
 }
 
 // usesOf returns the key uses of a call. Each inner slice holds uses that are allowed or denied together,

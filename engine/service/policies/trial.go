@@ -133,7 +133,9 @@ func (s *Service) EvaluateEach(
 		return
 	}
 	in := c.Input
-	in.Algorithm, in.Bytes, in.Time = rules.AlgorithmOf(row), int64(size), at
+	in.Algorithm = rules.AlgorithmOf(row)
+	in.Bytes = int64(size)
+	in.Time = at
 	var all policyeval.Result
 	for _, policy := range slices.Concat(c.Static, c.Dynamic) {
 		d := PolicyDecision{Policy: policy.Name, Enforcement: policy.Enforcement}
