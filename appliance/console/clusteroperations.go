@@ -361,6 +361,13 @@ var clusterOperations = []*operation{
 			}
 			return planLines(&plan), err
 		},
+		replanned: func(v *request, _ string) *alert {
+			who := formValues{v.r.PostForm}.text("who")
+			if _, err := v.api.ContainRecovered(v.ctx, wire.RecoveryIncident{Who: who}); err != nil {
+				return cmp.Or(v.formAlert(err), changedPlanAlert)
+			}
+			return optionsPreviewAlert
+		},
 		fields: func(v *request, _ string) ([]field, error) {
 			return []field{v.picker(field{Name: "who", Label: "User", Required: true, Help: "The user name shown in the " +
 				"dashboard warning about the recovery, or the user ID."}, pickUser)}, nil

@@ -63,7 +63,7 @@ func (s *procedureSite) serveAPI(w http.ResponseWriter, r *http.Request) {
 }
 
 // open requests a page or submits a form, follows a redirect, and checks that the page contains a text.
-func (s *procedureSite) open(to string, form url.Values, want string) string {
+func (s *procedureSite) open(to string, form url.Values, want string, cookies ...*http.Cookie) string {
 	s.t.Helper()
 	r := httptest.NewRequestWithContext(s.t.Context(), http.MethodGet, to, strings.NewReader(form.Encode()))
 	if form != nil {
@@ -71,10 +71,14 @@ func (s *procedureSite) open(to string, form url.Values, want string) string {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	r.AddCookie(&http.Cookie{Name: sessionCookie, Value: "token"})
+	for _, cookie := range cookies {
+		r.AddCookie(cookie)
+	}
+
 	w := httptest.NewRecorder()
 	s.console.ServeHTTP(w, r)
 	if w.Code == http.StatusSeeOther {
-		return s.open(w.Header().Get("Location"), nil, want)
+		return s.open(w.Header().Get("Location"), nil, want, w.Result().Cookies()...)
 	}
 	if !strings.Contains(w.Body.String(), want) {
 		s.t.Fatalf("%s lacks %q: %s", to, want, w.Body)

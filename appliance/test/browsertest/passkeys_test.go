@@ -58,6 +58,14 @@ func TestPasskeys(t *testing.T) {
 	olga.do("press Add passkey", chromedp.Click(`//button[normalize-space()="Add passkey"]`), chromedp.WaitVisible(chromedp.CSS("output:not(:empty)")))
 	olga.requireText("already has a passkey")
 
+	olga.open("/console/account")
+	olga.click("Remove")
+	olga.submit("Remove")
+	olga.requireText("The passkey “phone” was removed.")
+	olga.requireText("No passkeys")
+	olga.click("Add a passkey")
+	olga.addPasskey("phone")
+
 	olga.click("Sign out")
 	capturePage(olga, string(axe), "passkey-sign-in", "/console/sign-in")
 	olga.click("Sign in with a passkey")
@@ -90,4 +98,10 @@ func TestPasskeys(t *testing.T) {
 	abroad := newBrowser(t, chromium, s.url(2))
 	abroad.open("/console/sign-in")
 	abroad.signIn("olga", password, "valid only at "+s.named())
+
+	olga.open("/console/users")
+	olga.choose("oscar")
+	olga.click("Remove passkeys")
+	olga.submit("Remove passkeys")
+	olga.requireText("Removed 1 passkey of oscar.")
 }
