@@ -165,7 +165,7 @@ func TestNoGaps(t *testing.T) {
 	uses := func(names map[string]bool, operation string) bool {
 		return slices.ContainsFunc(methods[operation], func(name string) bool { return names[name] })
 	}
-	commands, pages := calls("../tools/cryptoserve", `Client\)\.(\w+)|\bc\.(\w+)[(,)]`), calls("console", `\bapi\.(\w+)()`)
+	commands, pages := calls("../tools/cryptoserve", `Client\)\.(\w+)|\bc\.(\w+)[(,)]`), calls("console", `Client\)\.(\w+)|\bapi\.(\w+)`)
 	excused := map[string]bool{}
 	for _, op := range document.Operations() {
 		known := uses(commands, op.ID)

@@ -80,6 +80,7 @@ type fieldEdit struct{ operation, field, request string }
 // derivedFields change with other fields.
 var derivedFields = []string{
 	"revision", "authors", "withdrawn", "updated_at", "updated_by", "changed_at", "changed_by", "warnings", "derived", "recommended_algorithm",
+	"usability",
 }
 
 func (r *editedRecord) checkAlone(t *testing.T, edit fieldEdit) {
