@@ -121,7 +121,7 @@ func ValidCursor(text string) bool {
 func (t Tenant) contextKeys(from entity.Span) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
 		for c := range t.ContextsIn(from) {
-			of := owner{KindContext, c.Name, keys.Host, c.ActiveKey, c.MinimumVersion, c.Status == entity.Enabled, keyref.TransitKey{Context: c}}
+			of := owner{KindContext, c.Name, keys.Host, keyref.TransitKey{Context: c}}
 			if !t.versions(&of, t.VersionsBelow(c.Name, "", 0), yield) {
 				return
 			}
@@ -133,8 +133,7 @@ func (t Tenant) namedKeys(from entity.Span) usecase.List[Key] {
 	return func(yield func(string, Key) bool) {
 		for o := range t.NamedKeysIn(from) {
 			key := keyref.TransitKey{Context: t.Context(o.Context), NamedKey: o}
-			enabled := !o.Disabled && key.Context != nil && key.Context.Status == entity.Enabled
-			of := owner{KindKey, o.Name, o.Protection, o.ActiveKey, o.MinimumVersion, enabled, key}
+			of := owner{KindKey, o.Name, o.Protection, key}
 			if !t.versions(&of, t.VersionsBelow(o.Context, o.Name, 0), yield) {
 				return
 			}
@@ -151,9 +150,6 @@ func (t Tenant) enabled(context string) bool {
 type owner struct {
 	kind, name string
 	protection keys.Protection
-	active     string
-	minimum    uint32
-	enabled    bool
 	key        keyref.TransitKey
 }
 
@@ -166,12 +162,17 @@ func (t Tenant) versions(of *owner, newestFirst iter.Seq[*keys.Version], yield f
 		if !ok { // added by a newer version
 			row.Name = v.Algorithm
 		}
-		usable := of.enabled && v.Number >= of.minimum
+
+		// The FIPS check looks for what a policy would block, so Protects and Processes disregard the current one.
+		use := of.key.Usability(t.TenantView, algs.Policy{}, v)
+		disabled := use.Obstacle == keys.ByDisabledContext || use.Obstacle == keys.ByDisabledKey
+		protects := use.Protect || use.Obstacle == keys.ByForbiddenFormat // a setting of the tenant, not of the key
+		processes := use.Process || use.Obstacle == keys.ByCompromise     // a grant can allow it
+
 		k := Key{
 			ID: v.ID, Kind: of.kind, Name: of.name, Context: v.Context, Version: v.Number, Algorithm: row,
-			Protection: of.protection, Origin: origin(v), State: stateOf(v.State, of.enabled), CreatedAt: v.CreatedAt,
-			Protects:  usable && v.ID == of.active && v.Allows(keys.Protect, false),
-			Processes: usable && v.Allows(keys.Process, true), Tracked: true, LastUse: t.lastUse(v.ID),
+			Protection: of.protection, Origin: origin(v), State: stateOf(v.State, !disabled), CreatedAt: v.CreatedAt,
+			Protects: protects && v.ID == of.key.ActiveKey(), Processes: processes, Tracked: true, LastUse: t.lastUse(v.ID),
 			TransitFormat: v.TransitFormat, Usability: new(of.key.Usability(t.TenantView, t.FIPS, v)),
 		}
 		if !yield(fmt.Sprintf("%s%s%010d", of.name, cursorSeparator, ^v.Number), k) {

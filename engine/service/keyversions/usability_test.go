@@ -210,3 +210,24 @@ func newUsedKey(t *testing.T, keyType entity.TransitType) *usedKey {
 	k.id = w.Audit.Last.Load().KeyID
 	return k
 }
+
+func TestFIPSModeMakesAnX25519KeyUnusable(t *testing.T) {
+	t.Parallel()
+	w := testbed.NewTransitKeyFixture(t, testbed.NoWait)
+	k := &usedKey{Fixture: w, node: w.Engine, name: w.NewKey(algs.X25519, keys.Host), signs: true} // listed as a named key
+	key, err := w.Engine.NamedKeys.Key(t.Context(), w.Owner(), k.name)
+	w.Check(err)
+	k.id = key.Versions[0].ID
+
+	expect := func(want keys.Usability) {
+		for listing, got := range k.listed() {
+			if got != want {
+				t.Errorf("the %s listing says %+v, want %+v", listing, got, want)
+			}
+		}
+	}
+	expect(keys.Usability{Protect: true, Process: true})
+
+	k.enableFIPS()
+	expect(keys.Usability{Obstacle: keys.ByFIPSMode})
+}
