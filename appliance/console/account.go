@@ -82,14 +82,9 @@ var changePasswordOperation = &operation{
 			return outcome{}, &fieldError{"the new passwords", "do not match"}
 		}
 
-		pending, err := v.pendingSince(time.Time{})
-		if err != nil {
-			return outcome{}, err
-		}
-
-		err = v.api.ChangePassword(v.ctx, wire.ChangePasswordRequest{Current: f.Get("current"), New: f.Get("new")})
-		return done("Your password was changed and your other sessions were revoked.%s Remove any passkeys below "+
-			"that you do not recognize.", canceledSummary(pending)), err
+		err := v.api.ChangePassword(v.ctx, wire.ChangePasswordRequest{Current: f.Get("current"), New: f.Get("new")})
+		return done("Your password was changed and your other sessions were revoked. Remove any passkeys below " +
+			"that you do not recognize."), err
 	},
 }
 
@@ -109,11 +104,6 @@ var endSessionOperation = &operation{
 		return append(effects, pending...), err
 	},
 	run: func(v *request, id string, _ formValues) (outcome, error) {
-		pending, err := v.pendingOfSession(id)
-		if err != nil {
-			return outcome{}, err
-		}
-
-		return done("The session was revoked.%s", canceledSummary(pending)), v.api.EndSession(v.ctx, id)
+		return done("The session was revoked."), v.api.EndSession(v.ctx, id)
 	},
 }

@@ -11,13 +11,15 @@ import (
 )
 
 // A password change and the revocation of another session cancel what the user has left pending, because an attacker
-// could have created it. This file reports that before and afterward.
+// could have created it. This file reports that beforehand, and on the canceled request.
 
 // pendingSince describes the user's pending invitations and tenant requests that were created at or after a time.
 func (v *request) pendingSince(since time.Time) (lines []string, err error) {
 	if v.user.PasskeyNeeded != "" { // the session may list nothing yet
 		return nil, nil
 	}
+
+	lines = v.pendingClusterItems()
 
 	affected := func(creator, createdAt string) bool {
 		at, _ := time.Parse(time.RFC3339, createdAt) // formatted by the API
@@ -63,12 +65,14 @@ func (v *request) pendingOfSession(id string) ([]string, error) {
 	return nil, nil
 }
 
-// canceledSummary continues a notice with the number of items that pendingSince had listed.
-func canceledSummary(pending []string) string {
-	if len(pending) == 0 {
-		return ""
+// pendingClusterItems states the effects on the cluster, which only an operator's account has. See revokePending in
+// package state.
+func (v *request) pendingClusterItems() []string {
+	if !v.can(rbac.InviteMember) {
+		return nil
 	}
-	return fmt.Sprintf(" Pending invitations and requests canceled: %d.", len(pending))
+	return []string{"The same applies to your join invitations, your pending change of the cluster settings, and your " +
+		"pending cluster requests and approvals of them. Nodes whose join you approved are denied if they have not joined yet."}
 }
 
 // cancellationAlert says why a request was canceled. It returns nil for a request in another state.
@@ -82,7 +86,8 @@ func cancellationAlert(a *wire.Approval) *alert {
 		return &alert{
 			Level: "notice",
 			Lines: []string{"This request was canceled automatically, because the requester's password was changed, " +
-				"one of their sessions or credentials was revoked, or their roles or status changed."},
+				"one of their sessions was revoked, their roles or status changed, " +
+				"or a change of their identity provider's settings logged them out."},
 			Next: "If the operation is still needed, request it again.",
 		}
 	}

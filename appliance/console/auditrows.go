@@ -144,3 +144,25 @@ func (a auditView) searchPage(
 	found, err = search(q)
 	return found, a.rows(found.Records), err
 }
+
+// isRoutineRead reports whether an audit record describes a successful list or read request by the user who is viewing
+// the log. Reads by other users are never routine, because they may be reconnaissance. The viewer's CLI reads also
+// count, because audit records do not distinguish the console from the CLI. An audit log search is routine only if it
+// has no search terms, or those of an object's page or the application list.
+func isRoutineRead(r *wire.AuditRecord, viewer string) bool {
+	if r.Result != "success" || r.Subject != viewer {
+		return false
+	}
+	action := rbac.Action(r.Action)
+	if action == rbac.SearchAudit {
+		lastTerm := r.Resource[strings.LastIndexByte(r.Resource, ' ')+1:]
+		return slices.Contains([]string{"", "missed", "changes", "category=use", "usage"}, lastTerm) ||
+			slices.Contains(deletionSearches, r.Resource)
+	}
+	return isPlainRead(action)
+}
+
+// isPlainRead reports whether an action reads without exporting data.
+func isPlainRead(action rbac.Action) bool {
+	return action.Event() == rbac.EventRead && action != rbac.ReadBackup && action != rbac.AttestAudit
+}

@@ -2,14 +2,11 @@ package console
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 
-	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/sys/yamlfile"
 )
@@ -180,6 +177,7 @@ var clusterSettingsOperations = []*operation{
 		name: "change-cluster-settings", permission: rbac.ChangeClusterSettings, label: "Edit as YAML", button: "Save",
 		title: "Edit the cluster settings", command: applySettingsCommand,
 		returnURL: clusterSettingsURL, run: changeClusterSettings, deletes: editedSettingsDelete,
+		plan: editedSettingsEffects, replanned: editedSettingsPreview,
 		fields: func(v *request, target string) ([]field, error) {
 			s, err := v.api.ClusterSettings(v.ctx)
 			if err != nil {
@@ -198,12 +196,14 @@ var clusterSettingsOperations = []*operation{
 		name: "adopt-cluster-settings", permission: rbac.AdoptClusterSettings, label: "Adopt its settings",
 		button: "Adopt settings", title: "Adopt the settings of {}", targetName: nodeName,
 		command: "cryptoserve cluster settings adopt {}", returnURL: clusterSettingsURL,
-		plan: func(*request, string) ([]string, error) {
-			return []string{
+		plan: func(v *request, id string) ([]string, error) {
+			// If the preview fails, so does the adoption, which reports why.
+			preview, _ := v.api.AdoptClusterSettings(v.ctx, wire.AdoptClusterSettingsRequest{Node: id, DryRun: true})
+			return append([]string{
 				"The settings in this node's configuration become the cluster's, with the secrets and certificates " +
 					"that they refer to. Other cluster settings keep their values.",
 				"A node's file still takes precedence. Remove the adopted keys from each node's file, and reload the node.",
-			}, nil
+			}, preview.Effects...), nil
 		},
 		fields: settingsRequestFields, deletes: adoptedSettingsDelete,
 		run: func(v *request, id string, f formValues) (outcome, error) {
@@ -256,65 +256,6 @@ func pendingSettingsLines(v *request, id string) ([]string, error) {
 	r := s.Request
 	showEffectiveValues(&s, r.Changes)
 	return slices.Concat([]string{"Requested by " + r.RequestedBy + ":"}, r.Effects, settingChangeLines(r.Changes)), nil
-}
-
-// changeClusterSettings replaces the cluster settings with those in the form.
-func changeClusterSettings(v *request, _ string, f formValues) (outcome, error) {
-	values, err := parseSettings(f.Get(settingsField))
-	if err != nil {
-		return outcome{}, &fieldError{settingsField, "are invalid: " + err.Error()}
-	}
-	s, err := v.api.ClusterSettings(v.ctx)
-	if err != nil {
-		return outcome{}, err
-	}
-	change := wire.ChangeClusterSettingsRequest{
-		Set: values, Revision: &s.Revision, DryRun: f.checked(previewField), Confirm: f.checked(warningsField),
-		Force: f.forced(),
-	}
-	for key := range s.Values {
-		if _, kept := values[key]; !kept {
-			change.Unset = append(change.Unset, key)
-		}
-	}
-	if len(change.Set)+len(change.Unset) == 0 {
-		return outcome{}, &fieldError{settingsField, "are empty; enter at least one"}
-	}
-	replaces := v.replacementAlert(&s, values)
-	change.DryRun = change.DryRun || replaces != nil && !change.Confirm
-	result, err := v.api.ChangeClusterSettings(v.ctx, change)
-	showEffectiveValues(&s, result.Changes)
-	out, err := settingsOutcome(result, err)
-	if apiErr, ok := errors.AsType[*client.Error](err); ok && len(apiErr.Fields) > 0 {
-		why := v.errorAlert(apiErr)
-		why.Invalid = []string{settingsField} // the error names a key in the document
-		return outcome{preview: why}, nil
-	}
-	if replaces != nil && out.preview != nil {
-		replaces.Lines = slices.Concat(out.preview.Lines, replaces.Lines)
-		if out.preview.Level == "bad" {
-			replaces.Level = "bad"
-		}
-		out.preview = replaces
-	}
-	return out, err
-}
-
-// parseSettings reads a YAML document, which may be empty.
-func parseSettings(source string) (clustersettings.Values, error) {
-	var document map[string]any
-	doc, err := yamlfile.Parse([]byte(source))
-	if err == nil {
-		err = doc.Decode(&document)
-	}
-	if err != nil && !errors.Is(err, yamlfile.ErrEmpty) {
-		return nil, err
-	}
-	values, err := clustersettings.Parse(document)
-	if bad, ok := errors.AsType[*fault.Error](err); ok && len(bad.Fields) > 0 {
-		err = doc.Errorf(bad.Fields[0].Name, "%s", bad.Fields[0].Detail)
-	}
-	return values, err
 }
 
 // settingsOutcome shows the response to a change. A preview keeps the form open.

@@ -38,8 +38,9 @@ func TestRecommendationIsNotShownAsInUse(t *testing.T) {
 
 func TestBlockedContextIsNotShownAsActive(t *testing.T) {
 	c := &wire.ContextDetail{Context: wire.Context{Status: "active", Blocked: "encryption fails"}}
-	if got := contextStatusCell(&c.Context); got.Text != "blocked" || got.State != "bad" {
-		t.Errorf("got the status %+v, want a red badge that says blocked", got)
+	c.Usability = &wire.Usability{Cause: "fips-mode"}
+	if got := contextStatusCell(&c.Context); got.Text != "unusable" || got.State != "bad" {
+		t.Errorf("got the status %+v, want a red badge that says unusable", got)
 	}
 	if got := contextAlert(c); got == nil || got.Lines[0] != "Encryption fails." {
 		t.Errorf("got the alert %+v, want the reason", got)

@@ -166,14 +166,19 @@ func createContext(v *request, _ string, f formValues) (outcome, error) {
 
 func rotateContext(v *request, name string, f formValues) (outcome, error) {
 	rotated, err := v.api.RotateWith(v.ctx, name, wire.RotateRequest{Force: f.forced()})
-	out := done("The key was rotated. New data is encrypted with version %d.", rotated.Version)
+	if err != nil {
+		return outcome{}, err
+	}
+
+	c, _ := v.api.Context(v.ctx, name) // without it, the notice lacks the usability
+	out := done("The key was rotated to version %d. %s", rotated.Version, usabilitySentence(c.Usability))
 
 	warnings := []string{rotated.Warning}
 	if rotated.MessageKeysExpireAt != "" {
 		warnings = []string{"Applications may write under the previous version until its last message key expires at " +
 			preciseTimeCell(rotated.MessageKeysExpireAt).Text + ". Rewrap their data after that time."}
 	}
-	return out.withWarnings(warnings...), err
+	return out.withWarnings(warnings...), nil
 }
 
 func changeContextFields(v *request, name string) ([]field, error) {
@@ -254,7 +259,8 @@ func parseContextChange(v *request, c *wire.Context, f formValues) (in wire.Chan
 func changedContextOutcome(before, after *wire.ContextDetail) outcome {
 	out := done("The context was saved.")
 	if after.KeyID != before.KeyID {
-		out = done("The context was saved. New data is encrypted with %s, under version %d.", after.Algorithm, after.Version)
+		out = done("The context was saved. Its current version is %d, with %s. %s",
+			after.Version, after.Algorithm, usabilitySentence(after.Usability))
 	}
 
 	// The context's page shows the warnings that last.

@@ -92,11 +92,8 @@ func messageKeysCell(seconds int) cell {
 	return text("valid for " + plural(seconds, "second"))
 }
 
-// contextStatusCell returns a context's status badge. One that the node's FIPS mode blocks is not shown as active.
+// contextStatusCell returns a context's status badge.
 func contextStatusCell(c *wire.Context) cell {
-	if c.Blocked != "" && c.Status == "active" {
-		return stateCell("blocked")
-	}
 	return withUsability(stateCell(c.Status), c.Usability)
 }
 

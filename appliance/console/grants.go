@@ -279,9 +279,17 @@ func grantOutcome(name string, before, after []grantspec.Spec) outcome {
 		return done("The grant for %s was revoked on all nodes.", name)
 	case was < 0:
 		return done("The grant for %s was added. %s", name, renew)
-	case !reflect.DeepEqual(before[was].Budget, after[is].Budget):
-		return done("The decryption budget for %s is now: %s.", name, formatBudget(after[is].Budget))
+	}
+
+	allows := "The grant for " + name + " now allows: " + strings.Join(after[is].Permissions(), ", ") + ". " + renew
+	budget := "The decryption budget for " + name + " is now: " + formatBudget(after[is].Budget) + "."
+
+	switch {
+	case reflect.DeepEqual(before[was].Budget, after[is].Budget):
+		return done("%s", allows)
+	case slices.Equal(before[was].Permissions(), after[is].Permissions()):
+		return done("%s", budget)
 	default:
-		return done("The grant for %s now allows: %s. %s", name, strings.Join(after[is].Permissions(), ", "), renew)
+		return done("%s %s", allows, budget)
 	}
 }

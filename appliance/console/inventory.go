@@ -6,6 +6,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/keys"
 )
 
 func inventoryPage(v *request) (*page, error) {
@@ -34,7 +35,7 @@ func inventoryPage(v *request) (*page, error) {
 			name.Note = countCell(k.Count).Text + " in this group"
 		}
 		return []cell{
-			text(k.Kind), name, version, lifecycleCell(k.State, k.Usability), usabilityCell(k.Usability),
+			text(k.Kind), name, version, lifecycleCell(inventoryState(k), k.Usability), usabilityCell(k.Usability),
 			text(cmp.Or(k.Algorithm, "per ciphertext")), text(k.Protection),
 			text(k.ApprovedAlgorithm), text(k.QuantumSafe), used,
 		}
@@ -43,4 +44,17 @@ func inventoryPage(v *request) (*page, error) {
 		return nil, err
 	}
 	return &page{Title: "Cryptographic inventory", Sections: []section{{Table: t}}}, nil
+}
+
+// inventoryState returns the state to show. The API reports a disabled key as suspended, because SP 800-57 and the CBOM
+// have no such state, but nobody has suspended its version.
+func inventoryState(k *wire.InventoryKey) string {
+	if k.State != keys.Suspended.String() || k.Usability == nil {
+		return k.State
+	}
+
+	if cause := keys.Obstacle(k.Usability.Cause); cause == keys.ByDisabledContext || cause == keys.ByDisabledKey {
+		return "disabled"
+	}
+	return k.State
 }

@@ -18,8 +18,8 @@ func legacyKeysPage(v *request) (*page, error) {
 	}
 	err := fillTable(v, used, v.api.AllKeyUsage, func(ver *wire.Version) []cell {
 		return []cell{
-			linkCell(ver.KeyID, "versions", ver.KeyID), linkCell(ver.Context, "contexts", ver.Context), stateCell(ver.State),
-			usabilityCell(ver.Usability), countCell(ver.Processed), timeCell(ver.LastProcessedAt),
+			linkCell(ver.KeyID, "versions", ver.KeyID), linkCell(ver.Context, "contexts", ver.Context),
+			lifecycleCell(ver.State, ver.Usability), usabilityCell(ver.Usability), countCell(ver.Processed), timeCell(ver.LastProcessedAt),
 		}
 	})
 	if err != nil {

@@ -86,7 +86,8 @@ var (
 	allOperations = slices.Concat(contextOperations, versionOperations, keyOperations, certificateOperations, policyOperations, applicationOperations, userOperations, accountOperations, passkeyOperations, approvalOperations,
 		clusterRequestOperations, procedureOperations,
 		nodeCertificateOperations, []*operation{evidencePackOperation},
-		tenantOperations, clusterOperations, clusterSettingsOperations, backupOperations, settingsOperations, holdOperations, secretOperations, kmipClientOperations, kmipObjectOperations, workloadOperations, legacyKeyOperations, []*operation{deleteOrphanOperation, compareDigestsOperation, explainContextOperation, adoptKeyOperation})
+		tenantOperations, joinOperations, nodeOperations, masterKeyOperations, caOperations,
+		clusterSettingsOperations, backupOperations, settingsOperations, holdOperations, secretOperations, kmipClientOperations, kmipObjectOperations, workloadOperations, legacyKeyOperations, []*operation{deleteOrphanOperation, compareDigestsOperation, explainContextOperation, adoptKeyOperation})
 	operationsByName = indexByName(allOperations)
 )
 

@@ -23,6 +23,7 @@ type page struct {
 	Checklist []checklistItem
 	Sections  []section
 	Wide      bool   // use the wide layout when signed out
+	UTC       bool   // console.js leaves the times in UTC
 	File      *file  // if set, sent instead of the page
 	LiveURL   string // if set, console.js keeps loading the page from this URL
 }

@@ -70,7 +70,8 @@ func usagePage(v *request) (*page, error) {
 		t.NextURL = pageURL("usage") + "?" + here.Encode()
 	}
 	p := &page{
-		Title: "Usage in " + month, Lead: "Cryptographic operations of " + of + ", counted from the audit logs of all nodes. Months are in UTC.",
+		Title: "Usage in " + month, Lead: "Cryptographic operations of " + of + ", counted from the audit logs of all nodes. Months and times are in UTC.",
+		UTC:     true,
 		Buttons: []link{{Text: "Download CSV", URL: toFile, Primary: true}},
 		Sections: []section{
 			{Form: &formSpec{Get: true, Button: "Apply", Fields: fields}},

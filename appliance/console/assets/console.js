@@ -6,6 +6,8 @@ const policy = window.trustedTypes?.createPolicy("console", { createHTML: (text)
 const timeOptions = { year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZoneName: "short" };
 const timeInText = /(?<![^\s(])(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(?: UTC|Z)\b/g;
 function localTimes(root) {
+  if (document.querySelector("main[data-utc]")) return;
+
   const minutes = new Intl.DateTimeFormat(undefined, timeOptions);
   const seconds = new Intl.DateTimeFormat(undefined, { ...timeOptions, second: "2-digit" });
   for (const time of root.querySelectorAll("time[datetime]")) {

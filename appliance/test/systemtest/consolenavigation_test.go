@@ -50,8 +50,12 @@ func TestConsoleChecklist(t *testing.T) {
 	}
 	run("create-backup")
 	run("backup-schedule")
-	run("change-cluster-settings", "accept-warnings", "yes", "settings", fmt.Sprintf(
+	const edit = "/console/do/change-cluster-settings/"
+	form := b.fill(edit, "accept-warnings", "yes", "settings", fmt.Sprintf(
 		"vault.enabled: true\nmetrics.listen: 127.0.0.1:%d\nmetrics.token: %s\nkmip.listen: 127.0.0.1:%d", port, token, port+1))
+	_, effects := b.open(edit, form)
+	form.Set("plan", planField.FindStringSubmatch(effects)[1])
+	b.open(edit, form)
 	features(true)
 	for _, presented := range []string{"wrong", token} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("https://127.0.0.1:%d/metrics", port), http.NoBody)
