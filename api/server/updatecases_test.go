@@ -85,11 +85,10 @@ var editedRecords = map[string]*editedRecord{
 		},
 	},
 	"key": {
-		read:   []string{"GET " + invoicesPath},
-		hidden: func(f *fixture) any { return f.tenant().NamedKey("invoices").MinimumVersion },
+		read: []string{"GET " + invoicesPath},
 		edits: []fieldEdit{
 			{"setKeyRotation", "rotation_days", "PUT " + invoicesPath + `/rotation {"days":30}`},
-			{"setKeyMinimum", "hidden", "PUT " + invoicesPath + `/minimum-version {"version":2,"force":true}`},
+			{"setKeyMinimum", "minimum_version", "PUT " + invoicesPath + `/minimum-version {"version":2,"force":true}`},
 		},
 	},
 	"secret": {
