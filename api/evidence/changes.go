@@ -152,7 +152,8 @@ func (l *ChangeLog) add(r *wire.AuditRecord) error {
 		n.newHistory = append(n.newHistory, r)
 	}
 	mutating := rbac.Action(r.Action).Mutating()
-	tookEffect := r.Result == audit.Success.String() && !OutcomeOf(r).WroteNothing()
+	outcome := OutcomeOf(r)
+	tookEffect := r.Result == audit.Success.String() && !outcome.WroteNothing() && outcome != audit.OutcomeRequested
 	request := r.RequestID + " " + r.Action
 	delete(n.started, request)
 	key := valuesKey{r.RequestID, r.Action, r.CommitIndex}

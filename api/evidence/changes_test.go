@@ -92,3 +92,13 @@ func TestChangeLogOmitsRequestsWithoutEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestARequestIsNoChange(t *testing.T) {
+	l := NewChangeLog(Point{})
+	check(t, l.ReadJSON(strings.NewReader(`{"seq":1,"time":"2026-01-01T00:00:00Z","node":"a","action":"backup.restore",`+
+		`"result":"success","cause":"approval-asked"}`)))
+
+	if changes, _, err := l.Finish(); err != nil || len(changes) > 0 {
+		t.Errorf("got %v, %v, want no change", changes, err)
+	}
+}

@@ -71,17 +71,17 @@ func (k *eventTable) includes(act string) bool {
 
 // recordActions returns the action names that determine which event tables list an audit record. An operation that
 // needs approval has no audit record of its own. The records of the approval request and of the decision are therefore
-// also listed under that operation's action.
+// also listed under that operation's action. The rules belong to stateVersion, so they must not follow OutcomeOf.
 func recordActions(r *wire.AuditRecord) []string {
 	switch {
-	case OutcomeOf(r) == audit.OutcomeRequested:
+	case r.Cause == "approval-asked":
 		return []string{r.Action, approvalRequested}
 	case r.Action == string(rbac.DecideApproval):
 		act, _, _ := strings.Cut(r.Cause, ",")
 		return []string{r.Action, act}
 	case onlyValues(r):
 		return []string{r.Action, r.Cause}
-	case OutcomeOf(r) == audit.OutcomePreviewed:
+	case r.Cause == "plan": // a preview changes nothing
 		return nil
 	default:
 		return []string{r.Action}

@@ -10,7 +10,6 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/audit"
 )
 
 // The fields of users and applications that determine their access. A grant is the field grants.CONTEXT,
@@ -38,9 +37,7 @@ func isHolder(kind string) bool { return kind == userKind || kind == application
 func lacksValues(r *wire.AuditRecord) bool {
 	_, changesAccess := accessActions[rbac.Action(r.Action)]
 	mayHaveApplied := r.Result == "success" || r.Result == "started" || r.Code == "ledger-unavailable"
-	outcome := OutcomeOf(r)
-	notExecuted := outcome.WroteNothing() || outcome == audit.OutcomeRequested
-	return changesAccess && mayHaveApplied && r.CommitIndex == 0 && !notExecuted
+	return changesAccess && mayHaveApplied && r.CommitIndex == 0 && r.Cause != "plan"
 }
 
 func concernsAccess(r *wire.AuditRecord) bool {
