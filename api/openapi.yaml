@@ -11807,8 +11807,8 @@ components:
             The current effects of a destructive operation, if they have changed since the caller previewed them.
         reason:
           type: string
-          description: Why a workload's token, or a credential with a valid signature, was rejected. For a conflict, loss-risk means that the request could lose data.
-          x-extensible-enum: [unknown-issuer, wrong-audience, token-expired, token-not-yet-valid, unknown-key, bad-signature, invalid-token, no-binding, ambiguous-binding, issuer-unreachable, role-required, wrong-tenant, invalid-lifetime, invalid-certificate, revoked, application-disabled, tenant-disabled, loss-risk]
+          description: Why a workload's token, or a credential with a valid signature, was rejected. For a conflict, loss-risk means that the request could lose data. For a denial, approval-recorded means that another approver must follow.
+          x-extensible-enum: [unknown-issuer, wrong-audience, token-expired, token-not-yet-valid, unknown-key, bad-signature, invalid-token, no-binding, ambiguous-binding, issuer-unreachable, role-required, wrong-tenant, invalid-lifetime, invalid-certificate, revoked, application-disabled, tenant-disabled, loss-risk, approval-recorded]
         request_id: { $ref: "#/components/schemas/RequestID" }
         state: { $ref: "#/components/schemas/NodeState" }
         retryable: { type: boolean }

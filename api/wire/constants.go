@@ -65,3 +65,6 @@ const (
 
 // ReasonLossRisk is the Problem.Reason of a request that was rejected because it could lose data.
 const ReasonLossRisk = "loss-risk"
+
+// ReasonApprovalRecorded is the Problem.Reason of an approval that was stored, but needs another.
+const ReasonApprovalRecorded = "approval-recorded"

@@ -1837,9 +1837,10 @@ type Problem struct {
 	Retryable bool           `json:"retryable"`
 	Errors    []ProblemField `json:"errors,omitempty"`
 	// Why a workload's token, or a credential with a valid signature, was rejected. For a conflict, loss-risk means
-	// that the request could lose data. One of: unknown-issuer, wrong-audience, token-expired, token-not-yet-valid,
-	// unknown-key, bad-signature, invalid-token, no-binding, ambiguous-binding, issuer-unreachable, role-required,
-	// wrong-tenant, invalid-lifetime, invalid-certificate, revoked, application-disabled, tenant-disabled, loss-risk.
+	// that the request could lose data. For a denial, approval-recorded means that another approver must follow. One
+	// of: unknown-issuer, wrong-audience, token-expired, token-not-yet-valid, unknown-key, bad-signature,
+	// invalid-token, no-binding, ambiguous-binding, issuer-unreachable, role-required, wrong-tenant, invalid-lifetime,
+	// invalid-certificate, revoked, application-disabled, tenant-disabled, loss-risk, approval-recorded.
 	Reason string `json:"reason,omitempty"`
 	// The part of detail that suggests a fix, if any.
 	NextStep string `json:"next_step,omitempty"`

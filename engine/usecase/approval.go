@@ -78,6 +78,9 @@ func (b *Base) ChangeWithApproval(
 // CauseApprovalAsked is the audit cause of an operation that only created an approval request.
 const CauseApprovalAsked = audit.CauseApprovalAsked
 
+// CauseApprovalRecorded marks the denial of an approval that was stored, but needs another.
+const CauseApprovalRecorded fault.Cause = "approval-recorded"
+
 // StoredRequest notes that the operation has stored a request for a second approver. The error that tells the caller so
 // is then not audited as a denial.
 func (c *Call) StoredRequest() { c.storedRequest = true }
@@ -92,9 +95,7 @@ func (c *Call) markRequest(r *audit.Record) {
 
 	r.Result = audit.Success
 	r.Code = ""
-	if audit.Classify(r.Action, r.Result.String(), r.Cause) != audit.OutcomeRequested {
-		r.Cause = strings.TrimSuffix(CauseApprovalAsked+", "+r.Cause, ", ")
-	}
+	r.Cause = CauseApprovalAsked // evidence packs recognize a request only by this exact cause
 }
 
 // NewApproval returns a user's request to execute cmd once the given number of other users have approved it.

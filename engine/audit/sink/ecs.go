@@ -137,7 +137,7 @@ func ecsOutcome(result string) string {
 	switch result {
 	case "success":
 		return "success"
-	case "started":
+	case "started", "requested":
 		return "unknown"
 	default:
 		return "failure"

@@ -181,3 +181,13 @@ func TestLargestBatchFitsDefaultLineLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestARequestIsNotReportedAsCompleted(t *testing.T) {
+	checkMappings(t, map[string]mapping{
+		"requested restore": {
+			audit.Record{Action: "backup.restore", Result: audit.Success, Cause: audit.CauseApprovalAsked},
+			fields{"event.outcome": `"unknown"`, "event.reason": `"approval-asked"`},
+			fields{"status_id": "99", "status": `"requested"`, "severity_id": "1"},
+		},
+	})
+}

@@ -72,14 +72,16 @@ func appendOCSF(b []byte, l *line) []byte {
 	return append(appendRest(b, l, o), "}}"...)
 }
 
-// ocsfStatus returns the severity and status attributes. OCSF has no equivalent of the result "started", so that result
-// is reported as Other (99).
+// ocsfStatus returns the severity and status attributes. OCSF has no equivalent of "started" or "requested", so they
+// are reported as Other (99).
 func ocsfStatus(result string) string {
 	switch result {
 	case "success":
 		return `,"severity_id":1,"status_id":1`
 	case "started":
 		return `,"severity_id":1,"status_id":99,"status":"started"`
+	case "requested":
+		return `,"severity_id":1,"status_id":99,"status":"requested"`
 	case "denied":
 		return `,"severity_id":2,"status_id":2`
 	default:

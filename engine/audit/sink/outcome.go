@@ -8,9 +8,10 @@ import (
 )
 
 // outcome is the result of an operation as a SIEM should see it. It differs from the record's own fields if a
-// successful response reported a failure: failed batch items, or a verification that returned false.
+// successful response reported a failure: failed batch items, or a verification that returned false. It also differs
+// if the operation was only requested.
 type outcome struct {
-	result       string // an audit.Result, or empty for a damaged line
+	result       string // an audit.Result, "requested", or empty for a damaged line
 	code, reason []byte // JSON strings; nil if absent
 	failedItems  int
 }
@@ -26,6 +27,8 @@ func (l *line) outcome() outcome {
 		return outcome{audit.Denied.String(), code, fmt.Appendf(nil, `"%d of %d items failed"`, failed, total), failed}
 	case string(l.text(memberCause)) == audit.CauseInvalid:
 		o.result = audit.Denied.String()
+	case o.reason != nil && audit.Classify("", o.result, string(l.text(memberCause))) == audit.OutcomeRequested:
+		o.result = string(audit.OutcomeRequested)
 	}
 	return o
 }

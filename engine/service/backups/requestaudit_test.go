@@ -25,13 +25,17 @@ func TestARequestedRestoreIsAuditedAsARequest(t *testing.T) {
 	id := k.Create("local").Backup
 
 	request := func() *audit.Record {
-		err := testbed.Second(k.Engine.Backups.RestoreBackup(t.Context(), k.SignedIn(alice), id, backups.RestoreSpec{}))
+		err := testbed.Second(k.Engine.Backups.RestoreBackup(t.Context(), k.SignedIn(alice), id, backups.RestoreSpec{Force: true, Reason: "drill"}))
 		k.WantRejected(err, fault.Forbidden, "second approver")
 		return k.Audit.Last.Load()
 	}
 
-	if r := request(); r.Result != audit.Success || r.Code != "" || r.Cause != usecase.CauseApprovalAsked {
+	r := request()
+	if r.Result != audit.Success || r.Code != "" || r.Cause != usecase.CauseApprovalAsked {
 		t.Errorf("got %+v, want a request", r)
+	}
+	if r.CommitIndex == 0 {
+		t.Error("the record has no commit index, so an evidence pack reports all access as unknown")
 	}
 	if errorLog.Len() > 0 {
 		t.Errorf("the request was logged as an error: %s", &errorLog)

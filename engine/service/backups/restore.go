@@ -323,6 +323,9 @@ func (s *Service) requireRestoreApproval(
 		Force: in.Force, NewCluster: in.NewCluster, IgnoreProblems: in.IgnoreProblems, UseBackupKeys: in.chosenKeys(),
 	}
 	c.StoredRequest()
-	return s.finishRun(ctx, run, nodes.SecondApproverError(p, u, "restoring a backup", u.Name+" has requested it, and another "+
-		"operator must run the same command within 24 hours."))
+	waiting := nodes.SecondApproverError(p, u, "restoring a backup", u.Name+" has requested it, and another "+
+		"operator must run the same command within 24 hours.")
+
+	// Without a commit index, an evidence pack takes the record for a restore with unknown effects on access.
+	return c.Traced(ctx, func(ctx context.Context) error { return s.finishRun(ctx, run, waiting) })
 }

@@ -142,7 +142,7 @@ func TestJoinFromAnInitialPasswordNeedsTwoApprovals(t *testing.T) {
 
 		w.choosePassword("ann")
 		w.choosePassword("bob")
-		if err := approve("bob"); !errors.Is(err, fault.Forbidden) {
+		if err := approve("bob"); !errors.Is(err, fault.Forbidden) || fault.CauseOf(err) != "approval-recorded" {
 			t.Errorf("first approval: got %v, want it to wait for a second", err)
 		}
 		w.Check(approve("ann"))

@@ -34,6 +34,10 @@ func DualControl(view usecase.View, at int64) entity.DualControl {
 // SecondApproverError returns the error for an operation that needs a second approver. The error lists the operators
 // who can approve it.
 func SecondApproverError(p entity.DualControl, u *entity.User, what, next string) error {
+	return secondApproverFault(p, u, what, next)
+}
+
+func secondApproverFault(p entity.DualControl, u *entity.User, what, next string) *fault.Error {
 	var names []string
 	for _, o := range p.SecondApprovers(u) {
 		names = append(names, o.Name)
@@ -76,8 +80,11 @@ func RecordFirstApproval(
 	if err := b.CommitRecorded(ctx, c, &r, cmd); err != nil {
 		return err
 	}
-	return SecondApproverError(p, by, "this request", "your approval is recorded, and another approver must give "+
+
+	denial := secondApproverFault(p, by, "this request", "your approval is recorded, and another approver must give "+
 		"theirs within 24 hours.")
+	denial.Err = usecase.CauseApprovalRecorded
+	return denial
 }
 
 // needsTwoApprovals reports whether a user's approval must take the place of the initiator's request. The initiator is

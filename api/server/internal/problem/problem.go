@@ -137,6 +137,9 @@ func Of(err error) wire.Problem {
 	if errors.Is(err, usecase.CauseLossRisk) {
 		p.Reason = wire.ReasonLossRisk
 	}
+	if errors.Is(err, usecase.CauseApprovalRecorded) {
+		p.Reason = wire.ReasonApprovalRecorded
+	}
 	p.NextStep = NextStep(p.Detail)
 	return p
 }
