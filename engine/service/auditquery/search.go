@@ -149,6 +149,9 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	if err := req.checkFilters(); err != nil {
 		return nil, err
 	}
+	if isSuccessOutcome(q.Result) && !s.base.Store.View().Cluster().Since9() { // an older node would return every success
+		return nil, fault.NeedsVersion("engine.audit", "filtering by the result "+q.Result+" requires", 9, "filter by success")
+	}
 	in := s.scopeOf(c, user)
 	q.Tenant, q.Appliance = in.Tenant, in.Appliance
 	only := ""
