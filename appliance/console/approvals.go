@@ -215,8 +215,8 @@ func decisionOutcome(a *wire.Approval) outcome {
 	case "rejected":
 		return notDone("The request for %s was rejected. No changes were made.", operation)
 	case "failed":
-		return outcome{notice: notice{"bad", "Your approval was recorded, but the operation failed, because its target or " +
-			"the requester's permissions have changed. No changes were made."}}
+		return outcome{kind: kindNotDone, notice: notice{"bad", "Your approval was recorded, but the operation failed, " +
+			"because its target or the requester's permissions have changed. No changes were made."}}
 	default:
 		return notDone("The request is %s. No changes were made.", a.State)
 	}

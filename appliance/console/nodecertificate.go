@@ -226,7 +226,7 @@ func certificateOutcome(v *request, id string, chain *wire.CertificateChain, err
 	if p, _ := v.api.CertificateProcedure(v.ctx, id); p.Request == "" {
 		return outcome{}, err
 	}
-	return outcome{preview: &alert{
+	return outcome{kind: kindRequested, preview: &alert{
 		Level: "notice", Lines: []string{"Requested. The certificate has not changed yet.", sentence(denial)},
 		Buttons: []link{{Text: "View progress", URL: certificatesURL(id)}},
 	}}, nil

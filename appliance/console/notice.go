@@ -33,6 +33,15 @@ func (n notice) alert() *alert {
 	return &alert{Level: n.Level, Lines: []string{n.Text}}
 }
 
+// outcomeKind says what became of an operation, however its notice looks.
+type outcomeKind int
+
+const (
+	kindDone      outcomeKind = iota
+	kindNotDone               // processed, but without effect so far
+	kindRequested             // stored for a second operator
+)
+
 // done returns the outcome of an operation that has taken effect.
 func done(format string, args ...any) outcome {
 	return outcome{notice: notice{"good", fmt.Sprintf(format, args...)}}
@@ -41,7 +50,7 @@ func done(format string, args ...any) outcome {
 // notDone returns the outcome of an operation that succeeded without taking effect: it was only requested, scheduled or
 // rejected, or there was nothing to change.
 func notDone(format string, args ...any) outcome {
-	return outcome{notice: notice{"notice", fmt.Sprintf(format, args...)}}
+	return outcome{kind: kindNotDone, notice: notice{"notice", fmt.Sprintf(format, args...)}}
 }
 
 // at replaces the operation's return URL.

@@ -73,6 +73,7 @@ func explanation(line string) func(*request, string) ([]string, error) {
 // outcome is the result of an operation. If it has no sections, approval or preview, the browser is redirected to the
 // return URL.
 type outcome struct {
+	kind      outcomeKind
 	notice    notice         // see done and notDone
 	sections  []section      // displayed once, in the POST response
 	approval  *wire.Approval // set if the operation awaits approval

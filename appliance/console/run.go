@@ -70,6 +70,8 @@ func (a *operation) perform(v *request, target string, submitted formValues) (ou
 	out, err := a.run(v, target, submitted)
 
 	switch {
+	case err == nil && out.kind == kindRequested: // stored, although the API responded with a denial
+		v.result = entity.SubmissionRequested
 	case !v.mayHaveWritten.Load():
 		v.result = entity.SubmissionReleased
 	case err != nil:
@@ -82,11 +84,11 @@ func (a *operation) perform(v *request, target string, submitted formValues) (ou
 
 func (o outcome) submissionState() entity.SubmissionState {
 	switch {
+	case o.kind == kindRequested, o.approval != nil:
+		return entity.SubmissionRequested
 	case o.preview != nil, o.sent:
 		return entity.SubmissionReleased
-	case o.approval != nil:
-		return entity.SubmissionRequested
-	case o.notice.Level == "notice":
+	case o.kind == kindNotDone:
 		return entity.SubmissionAccepted
 	default:
 		return entity.SubmissionDone

@@ -17,9 +17,6 @@ import (
 
 // The API denies a cluster operation that it has only recorded for a second operator. The console reports it as requested.
 
-// approvalRecorded is part of the denial that the first of two approvers gets.
-const approvalRecorded = "your approval is recorded"
-
 // denialOf returns the detail of an error with status 403.
 func denialOf(err error) (detail string, denied bool) {
 	apiErr, ok := errors.AsType[*client.Error](err)
@@ -35,7 +32,10 @@ func awaitingOperator(v *request, title, denial string) outcome {
 		Level: "notice", Lines: []string{"No changes have been made yet.", sentence(denial)},
 		Buttons: []link{{Text: "View request", URL: cmp.Or(v.procedureURL(), pageURL("approvals"))}},
 	}
-	return notDone("%s", title).showing(section{Alerts: []alert{waiting}})
+
+	out := notDone("%s", title).showing(section{Alerts: []alert{waiting}})
+	out.kind = kindRequested
+	return out
 }
 
 // awaitingRequest passes on the error of an operation, unless it is among the requests that await a second operator.
@@ -70,8 +70,8 @@ func awaitingOwnRequest(v *request, err error, kind, resource string) (outcome, 
 
 // awaitingApprover passes on the error of an approval, unless it was recorded and needs another.
 func awaitingApprover(v *request, err error) (outcome, error) {
-	if denial, _ := denialOf(err); strings.Contains(denial, approvalRecorded) {
-		return awaitingOperator(v, "Approval recorded: another approver must follow", denial), nil
+	if denial, ok := errors.AsType[*client.Error](err); ok && denial.Reason == wire.ReasonApprovalRecorded {
+		return awaitingOperator(v, "Approval recorded: another approver must follow", denial.Detail), nil
 	}
 	return outcome{}, err
 }

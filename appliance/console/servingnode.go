@@ -27,7 +27,7 @@ func stopsNode(effect string, a *operation) *operation {
 		}
 
 		out, err := run(v, id, f)
-		tookEffect := err == nil && out.preview == nil && out.notice.Level != notDone("").notice.Level
+		tookEffect := err == nil && out.preview == nil && out.kind == kindDone
 		if !tookEffect || c.Node != id {
 			return out, err
 		}

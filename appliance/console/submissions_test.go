@@ -7,12 +7,15 @@ import (
 	"strings"
 	"testing"
 
+	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
 
 // TestRepeatDependsOnFirstOutcome uses a cluster that records no submissions, as before an upgrade is finalized.
 func TestRepeatDependsOnFirstOutcome(t *testing.T) {
+	awaiting := awaitingOperator(visitWith(t, nil, "/"), "Requested", "")
+
 	for _, c := range []struct {
 		name     string
 		statuses []int // of the operation's writes
@@ -21,6 +24,8 @@ func TestRepeatDependsOnFirstOutcome(t *testing.T) {
 	}{
 		{"done", []int{200}, done("Done."), "already done"},
 		{"requested", []int{200}, outcome{approval: &wire.Approval{}}, "already requested"},
+		{"awaits an operator", []int{403}, awaiting, "already requested"},
+		{"approved but failed", []int{200}, decisionOutcome(&wire.Approval{State: "failed"}), "submitted and processed"},
 		{"scheduled", []int{200}, notDone("Scheduled."), "already submitted and processed"},
 		{"previewed", []int{200}, outcome{preview: &alert{}}, ""},
 		{"rejected", []int{409}, outcome{}, ""},
@@ -37,6 +42,9 @@ func TestRepeatDependsOnFirstOutcome(t *testing.T) {
 		op := &operation{permission: rbac.EndSession, run: func(v *request, _ string, _ formValues) (_ outcome, err error) {
 			for range c.statuses {
 				err = v.api.EndSession(v.ctx, "id")
+			}
+			if _, denied := denialOf(err); denied { // the request was stored
+				return c.out, nil
 			}
 			return c.out, err
 		}}
@@ -83,6 +91,15 @@ func TestOnlyRecoveryFormsRunWithoutARecord(t *testing.T) {
 		})(v)
 		if ran != wantRun || (err == nil) != wantRun {
 			t.Errorf("%s: ran = %t, error = %v", name, ran, err)
+		}
+	}
+}
+
+func TestARecordedApprovalIsRecognizedByItsReason(t *testing.T) {
+	for reason, want := range map[string]bool{wire.ReasonApprovalRecorded: true, "": false} {
+		_, err := awaitingApprover(visitWith(t, nil, "/"), &client.Error{Status: http.StatusForbidden, Reason: reason})
+		if recognized := err == nil; recognized != want {
+			t.Errorf("reason %q: got %v", reason, err)
 		}
 	}
 }

@@ -27,7 +27,8 @@ func TestConsoleManagesAnotherNode(t *testing.T) {
 	testenv.Slow(t)
 	dir, settings := filepath.Join(t.TempDir(), "node-1"), filepath.Join(t.TempDir(), "names.yaml")
 	noError(t, os.WriteFile(settings, []byte("names: [127.0.0.1, keys.example.com]\n"), 0o600))
-	d := start(t, dir, memberArgs(t, dir)...)
+	args := memberArgs(t, dir)
+	d := start(t, dir, args...)
 	owner, b := d.retrying(d.file("owner.token")), browse(t, d, d.file("owner.token"))
 	second := joinNode(t, owner, "node-2", "--config", settings)
 	var id string
@@ -43,6 +44,7 @@ func TestConsoleManagesAnotherNode(t *testing.T) {
 	b.repeatForms(owner, browse(t, second, b.token))
 	b.replaceCertificate(owner, id)
 	b.download()
+	b.repeatAfterRestart(args)
 }
 
 func (b *browser) replaceCertificate(owner *caller, id string) {

@@ -40,3 +40,23 @@ func (b *browser) repeatForms(owner *caller, other *browser) {
 		}
 	}
 }
+
+// repeatAfterRestart submits a form, restarts the node with its arguments, and repeats the form.
+func (b *browser) repeatAfterRestart(args []string) {
+	const path, secret = "/console/do/invite-user/", "invitation#code="
+	form := b.fill(path, "roles", "viewer")
+	if _, text := b.open(path, form); !strings.Contains(text, secret) {
+		b.t.Fatalf("want an invitation: %s", text)
+	}
+
+	b.d.stop()
+	restarted := browse(b.t, start(b.t, b.d.dir, args...), b.token)
+
+	waitFor(b.t, "the report of a repeat", func() bool { // the form fails until there is a leader
+		_, text := restarted.open(path, form)
+		if strings.Contains(text, secret) {
+			b.t.Fatal("the repeat created another invitation")
+		}
+		return strings.Contains(text, "already done")
+	})
+}
