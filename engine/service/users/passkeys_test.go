@@ -453,7 +453,7 @@ func TestSessionsWithoutAPasskey(t *testing.T) {
 		}
 	}
 	slices.Sort(may)
-	if want := []rbac.Action{rbac.AddPasskey, rbac.ListPasskeys, rbac.Logout, rbac.WhoAmI}; !slices.Equal(may, want) {
+	if want := []rbac.Action{rbac.AddPasskey, rbac.ListPasskeys, rbac.Logout, rbac.WhoAmI, rbac.RecordSubmission}; !slices.Equal(may, want) {
 		t.Errorf("it may %v", may)
 	}
 }
