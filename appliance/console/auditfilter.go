@@ -40,8 +40,8 @@ var auditCategories = []choice{
 
 // advancedAuditFields are the filters in the collapsed part of the form.
 var advancedAuditFields = []field{
-	{Name: "from", Label: "From (date or RFC 3339 time)", Kind: textField, LocalDate: true},
-	{Name: "to", Label: "To (exclusive)", Kind: textField, LocalDate: true},
+	{Name: "from", Label: "From", Kind: textField, LocalDate: true, Help: "Such as 2026-12-24 18:00"},
+	{Name: "to", Label: "To (exclusive)", Kind: textField, LocalDate: true, Help: "Such as 2026-12-25"},
 	{Name: "object", Label: "Object, such as key:invoices", Kind: textField},
 	{Name: "action", Label: "Action, such as key.rotate", Kind: textField},
 	{Name: "code", Label: "Error code", Kind: textField},
@@ -104,13 +104,17 @@ func laterStart(from string, preset time.Time) string {
 }
 
 // localDateHelp explains a field.LocalDate.
-const localDateHelp = "A date is in the time zone in which the console shows times."
+const localDateHelp = "A date or time without an offset is in the time zone in which the console shows times."
 
-// timeParameter converts a date to the start of that day in UTC, as the CLI does. The API validates any other text.
-// With JavaScript, the browser has already converted the date of a field.LocalDate.
+// timeParameter reads a date, or a date and time without an offset, as UTC. The API validates any other text.
+// With JavaScript, the browser has already converted the value of a field.LocalDate.
 func timeParameter(text string) string {
-	if day, err := time.Parse(time.DateOnly, text); err == nil {
-		return day.Format(time.RFC3339)
+	spaced := strings.Replace(text, "T", " ", 1)
+
+	for _, layout := range []string{time.DateOnly, "2006-01-02 15:04", time.DateTime} {
+		if at, err := time.Parse(layout, spaced); err == nil {
+			return at.Format(time.RFC3339Nano)
+		}
 	}
 	return text
 }

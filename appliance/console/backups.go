@@ -138,6 +138,21 @@ func restorePlanSections(r *wire.BackupReport, alerts []alert) []section {
 	return parts
 }
 
+// restoreReview states the effects of a restore. Only a rehearsal, which reads the whole backup, can name the records.
+func restoreReview(v *request, id string) ([]section, string, error) {
+	plan, err := v.api.PlanAct(v.ctx, wire.ActRequest{Act: string(rbac.RestoreBackup), Target: id})
+
+	lines := slices.Concat(plan.Effects, []string{
+		"A restore does not undo deletions: objects that were deleted after the backup stay deleted, and destroyed keys stay destroyed.",
+		"A rehearsal lists the records that this restore adds, changes and leaves deleted.",
+	})
+	effects := section{Text: lines}
+	if v.can(rbac.RehearseBackup) {
+		effects.Buttons = []link{{Text: "Rehearse", URL: (&operation{name: "rehearse-backup"}).url(id)}}
+	}
+	return []section{effects}, plan.Plan, err
+}
+
 // restoreFields returns the options that a rehearsal shares with the restore that it previews.
 func restoreFields(v *request) []field {
 	chosen := v.r.URL.Query() // from the form below a rehearsal
@@ -230,7 +245,8 @@ var backupOperations = []*operation{
 		permission: rbac.RestoreBackup,
 		label:      "Restore",
 		title:      "Restore backup {}",
-		planName:   "backup.restore",
+		planName:   string(rbac.RestoreBackup),
+		review:     restoreReview,
 		returnURL:  backupsURL,
 		command: "cryptoserve backup restore {} --reason TEXT\n# or, to use the backup's side of a key\n" +
 			"cryptoserve backup restore {} --reason TEXT --use-backup-key KEY",

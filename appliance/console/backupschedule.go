@@ -13,10 +13,8 @@ import (
 
 const minutesPerHour = 60
 
-// initialSchedule holds the form's values if no schedule exists.
-var initialSchedule = wire.BackupSchedule{
-	EveryMinutes: 24 * minutesPerHour, RehearseMinutes: 24 * minutesPerHour, Keep: 24,
-}
+// initialSchedule holds the form's values if no schedule exists: no scheduled backups, and defaults for the rest.
+var initialSchedule = wire.BackupSchedule{RehearseMinutes: 24 * minutesPerHour, Keep: 24}
 
 func scheduleFields(v *request, _ string) ([]field, error) {
 	s, err := readEdited(v, v.api.BackupSchedule)
@@ -29,8 +27,10 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 	}
 
 	scheduled := s.Keep > 0 // a saved schedule keeps at least one backup
+	everyHelp := "For example 30m, 6h or 7d. 0 disables scheduled backups."
 	if !scheduled {
 		s = initialSchedule
+		everyHelp += " No schedule exists yet, so the other fields show defaults."
 	}
 	kept := func(name, label string, value uint32, help string) field {
 		f := field{Name: name, Label: label, Kind: numberField, Value: strconv.Itoa(int(value)), Help: help}
@@ -41,7 +41,7 @@ func scheduleFields(v *request, _ string) ([]field, error) {
 	}
 
 	return []field{
-		intervalField("every", "Backup interval", s.EveryMinutes, "For example 30m, 6h or 7d. 0 disables scheduled backups."),
+		intervalField("every", "Backup interval", s.EveryMinutes, everyHelp),
 		target,
 		intervalField("rehearse", "Restore rehearsal interval", s.RehearseMinutes, "A rehearsal tests whether the latest "+
 			"backup can be restored, and is the only check that detects silent corruption. 0 disables rehearsals."),
@@ -118,7 +118,11 @@ func setSchedule(v *request, _ string, f formValues) (outcome, error) {
 		return outcome{}, err
 	}
 
-	if s == before && s.Keep > 0 { // a saved schedule keeps at least one backup
+	if before.Keep == 0 { // a saved schedule keeps at least one backup
+		before = initialSchedule
+		before.Target = s.Target
+	}
+	if s == before {
 		return notDone("The backup schedule is unchanged."), nil
 	}
 

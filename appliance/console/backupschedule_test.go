@@ -13,7 +13,7 @@ func TestScheduleForm(t *testing.T) {
 		stored          wire.BackupSchedule
 		every, rehearse string
 	}{
-		{wire.BackupSchedule{}, "24h", "24h"},
+		{wire.BackupSchedule{}, "0", "24h"},
 		{wire.BackupSchedule{EveryMinutes: 30, RehearseMinutes: 90, Keep: 1}, "30m", "90m"},
 		{wire.BackupSchedule{EveryMinutes: 60, Keep: 1}, "1h", "0"},
 	} {

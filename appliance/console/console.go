@@ -296,6 +296,8 @@ func (c *Console) renderError(v *request, err error) {
 	}
 }
 
+const askForRole = "Your permissions are listed on the Account page. Ask a tenant owner if you need another role."
+
 // errorAlert describes an API error for the user. It suggests asking for another role only if the user lacks the
 // permission that the page requires. The API's messages for other denials already explain what to do.
 func (v *request) errorAlert(apiErr *client.Error) *alert {
@@ -309,8 +311,7 @@ func (v *request) errorAlert(apiErr *client.Error) *alert {
 	}
 	switch {
 	case apiErr.Status == http.StatusForbidden && v.permission != "" && !v.can(v.permission):
-		lines = append(lines, "Your permissions are listed on the Account page. Ask a tenant owner if you need "+
-			"another role.")
+		lines = append(lines, askForRole)
 	case apiErr.Status == http.StatusForbidden && v.user != nil && v.user.User.InitialPassword:
 		buttons = []link{changePasswordLink()}
 	case apiErr.Retryable && apiErr.State == wire.StateFailed:

@@ -2,8 +2,11 @@ package console
 
 import (
 	"slices"
+	"strings"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/record/entity"
 )
 
 // destructionFields is the form of a destruction. Forcing also repeats one that is already scheduled.
@@ -36,4 +39,26 @@ func scheduledDestruction(what, date string) outcome {
 		return notDone("%s is scheduled for destruction.", what)
 	}
 	return notDone("%s is scheduled for destruction on %s. You can cancel until then.", what, timeCell(date).Text)
+}
+
+// addDestructionRequests flags the pending requests to destroy a key version on its page.
+func addDestructionRequests(v *request, p *page, keyID string) error {
+	if !v.can(rbac.ListApprovals) {
+		return nil
+	}
+
+	for a, err := range v.api.AllApprovals(v.ctx, nil) {
+		if err != nil {
+			return err
+		}
+
+		destroysVersion := a.Act == string(rbac.DestroyVersion) && strings.TrimSuffix(a.Resource, entity.ForcedMark) == keyID
+		if destroysVersion && a.State == "pending" {
+			p.Sections[0].Alerts = append(p.Sections[0].Alerts, alert{
+				Level: "warn", Lines: []string{"A request to destroy this key version awaits approval."},
+				Buttons: []link{{Text: "View request", URL: approvalURL(a.ID)}},
+			})
+		}
+	}
+	return nil
 }

@@ -26,7 +26,8 @@ func devicePage(v *request) (*page, error) {
 	}
 
 	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNoName) {
-		err = &fieldError{"code", "matches no pending login; check it, or start the login again"}
+		err = &fieldError{"code", "matches no pending login. If you already approved or denied it, there is nothing " +
+			"more to do. Otherwise, check the code, or start the login again"}
 	}
 	why := v.formAlert(err, deviceCodeField(code))
 	if why == nil {

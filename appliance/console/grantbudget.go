@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -75,7 +76,7 @@ func budgetFields(stored *wire.GrantBudget) []field {
 	return []field{records, bytes, window, remove}
 }
 
-// budget reads budgetFields. An empty field never lifts a limit, neither a stored one nor the tenant's default.
+// budget reads budgetFields. An empty limit means no limit, but only an explicit 0 lifts a stored one.
 func (f formValues) budget(stored *wire.GrantBudget) (*wire.GrantBudget, error) {
 	empty := f.text("records") == "" && f.text("bytes") == "" && f.text("seconds") == ""
 	neverSet := empty && stored == nil
@@ -83,11 +84,12 @@ func (f formValues) budget(stored *wire.GrantBudget) (*wire.GrantBudget, error) 
 		return nil, nil //nolint:nilnil // the tenant's default applies
 	}
 
-	records, err := f.budgetLimit("records")
+	before := cmp.Or(stored, &wire.GrantBudget{})
+	records, err := f.budgetLimit("records", before.Records)
 	if err != nil {
 		return nil, err
 	}
-	bytes, err := f.budgetLimit("bytes")
+	bytes, err := f.budgetLimit("bytes", before.Bytes)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +101,11 @@ func (f formValues) budget(stored *wire.GrantBudget) (*wire.GrantBudget, error) 
 	return &wire.GrantBudget{Records: records, Bytes: bytes, Seconds: uint32(seconds)}, nil
 }
 
-func (f formValues) budgetLimit(name string) (uint64, error) {
+func (f formValues) budgetLimit(name string, stored uint64) (uint64, error) {
+	if f.text(name) == "" && stored == 0 {
+		return 0, nil
+	}
+
 	limit, err := strconv.ParseUint(f.text(name), 10, 64)
 	if err != nil {
 		return 0, &fieldError{name, "must be a whole number, or 0 for no limit"}

@@ -90,11 +90,19 @@ func planLines(p *wire.IncidentPlan) []string {
 			lines = append(lines, line)
 		}
 	}
+
+	revoke, handOver := "Revoke: ", "Hand over: "
 	if p.Done {
-		add("Revoked: ", p.Ends)
-	} else {
-		add("Revoke: ", p.Ends)
+		revoke, handOver = "Revoked: ", "Handed over: "
 	}
+	for _, item := range p.Ends {
+		head := revoke
+		if strings.HasPrefix(item.What, "the user's ownership of ") { // the API has no separate list for a hand-over
+			head = handOver
+		}
+		add(head, []wire.IncidentItem{item})
+	}
+
 	add("Unchanged: ", p.Stays)
 	add("Next step: ", p.ToDo)
 	return lines

@@ -132,7 +132,10 @@ func versionPage(v *request) (*page, error) {
 	if err := addPublicParts(v, p, &ver); err != nil {
 		return nil, err
 	}
-	return p, addVersionUse(v, p, ver.KeyID)
+	if err := addDestructionRequests(v, p, ver.KeyID); err != nil {
+		return nil, err
+	}
+	return p, addVersionUse(v, p, &ver)
 }
 
 // addCertification says whether a signing key's version is certified.

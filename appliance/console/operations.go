@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -140,6 +141,13 @@ func operationPage(v *request) (*page, error) {
 		return nil, errNotFound
 	}
 	v.permission = a.permission
+
+	// This only spares the user a form that must fail. The API authorizes the submission, including ownership.
+	if !v.can(a.permission) {
+		denial := "Your roles do not allow this operation, which requires the permission " + string(a.permission) + "."
+		v.console.renderMessage(v, http.StatusForbidden, denial, askForRole)
+		return nil, nil //nolint:nilnil // the response has been written
+	}
 	return a.page(v, v.pathValue("target"), nil, nil)
 }
 

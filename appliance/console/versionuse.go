@@ -7,16 +7,31 @@ import (
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/access/rbac"
 )
 
 // addVersionUse adds a key version's callers to its page.
-func addVersionUse(v *request, p *page, keyID string) error {
-	version := &profile{noun: "version", records: recordsOf("key_id", keyID)}
+func addVersionUse(v *request, p *page, ver *wire.Version) error {
+	version := &profile{noun: "version", records: recordsOf("key_id", ver.KeyID)}
 	s, err := v.recentUseSection(version, v.loadRecentUse(version))
 
 	s.Title = "Who used it"
+	if v.can(rbac.SearchAudit) {
+		s.Buttons = append(s.Buttons, ownerChangesLink(ver))
+	}
+
 	p.Sections = append(p.Sections, s)
 	return err
+}
+
+// ownerChangesLink leads to the changes to a version's key or context. The audit log records a rotation or a new minimum
+// version there, and not for each version that it affects.
+func ownerChangesLink(ver *wire.Version) link {
+	noun, records := "context", recordsOf("context", ver.Context)
+	if ver.Key != "" {
+		noun, records = "key", recordsOf("object", "key:"+ver.Key)
+	}
+	return link{Text: "Rotations and other changes to its " + noun, URL: records.url("category", changesCategory)}
 }
 
 // neededVersionSections lists the rejected attempts to use key versions that await destruction.

@@ -236,6 +236,10 @@ another mode. Without any of these flags, only --layers can add requirements.`,
 			return callAndPrint(cmd.Context(), a, func(c *client.Client, ctx context.Context) (wire.Context, error) {
 				made, err := c.CreateContext(ctx, req)
 				a.warn(made.Warnings)
+				if err == nil && made.Usability == nil {
+					stored, _ := c.Context(ctx, made.Name) // the context was created, even if the caller may not read it
+					made.Usability = stored.Usability
+				}
 				return made, err
 			}, func(c wire.Context) table {
 				return table{

@@ -4,7 +4,8 @@ const policy = window.trustedTypes?.createPolicy("console", { createHTML: (text)
 
 // localTimes converts timestamps to the browser's time zone and keeps UTC as the tooltip.
 const timeOptions = { year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZoneName: "short" };
-const timeInText = /(?<![^\s(])(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(?: UTC|Z)\b/g;
+// An example of valid input, which follows "such as", must stay as it is.
+const timeInText = /(?<!such as )(?<![^\s(])(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(?: UTC|Z)\b/g;
 function localTimes(root) {
   if (document.querySelector("main[data-utc]")) return;
 
@@ -31,11 +32,11 @@ function localTimes(root) {
   }
 }
 
-// startOfDay returns the RFC 3339 time at which a date begins in the browser's time zone. It returns other text as it is.
-function startOfDay(text) {
-  const date = text.trim();
-  const start = new Date(`${date}T00:00`);
-  if (!/^\d{4}-\d\d-\d\d$/.test(date) || Number.isNaN(start.getTime())) return text;
+// withLocalOffset converts a date, or a date and time, in the browser's time zone to RFC 3339. It returns other text as it is.
+function withLocalOffset(text) {
+  const [, date, clock = "00:00"] = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d?:\d\d(?::\d\d(?:\.\d+)?)?))?$/.exec(text.trim()) ?? [];
+  const start = new Date(`${date}T${clock.replace(/^\d:/, "0$&")}`);
+  if (!date || Number.isNaN(start.getTime())) return text;
 
   const offset = -start.getTimezoneOffset() * 60000;
   const local = new Date(start.getTime() + offset).toISOString().slice(0, 19);
@@ -48,7 +49,7 @@ function startOfDay(text) {
 // A date in a filter is in the same time zone as the rows.
 document.addEventListener("formdata", (event) => {
   for (const input of event.target.querySelectorAll("input[data-local-date]")) {
-    event.formData.set(input.name, startOfDay(input.value));
+    event.formData.set(input.name, withLocalOffset(input.value));
   }
 });
 

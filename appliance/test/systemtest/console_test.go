@@ -587,7 +587,7 @@ func TestConsoleFormDefaults(t *testing.T) {
 		{"replay-policy/", "expression", "true"},
 		{"rotate-ca/"},
 		{"rotate-master-key/", "force", "on"},
-		{"backup-schedule/"}, // last, because it can start a backup
+		{"backup-schedule/"},
 	} {
 		if _, rejection := b.submit("/console/do/"+c[0], c[1:]...); rejection != "" {
 			t.Errorf("%s: got rejection %q, want success", c[0], rejection)

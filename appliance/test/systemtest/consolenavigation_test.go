@@ -49,7 +49,7 @@ func TestConsoleChecklist(t *testing.T) {
 		t.Error("the checklist was not hidden")
 	}
 	run("create-backup")
-	run("backup-schedule")
+	run("backup-schedule", "every", "24h")
 	const edit = "/console/do/change-cluster-settings/"
 	form := b.fill(edit, "accept-warnings", "yes", "settings", fmt.Sprintf(
 		"vault.enabled: true\nmetrics.listen: 127.0.0.1:%d\nmetrics.token: %s\nkmip.listen: 127.0.0.1:%d", port, token, port+1))
