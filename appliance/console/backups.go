@@ -256,7 +256,7 @@ var backupOperations = []*operation{
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			r, err := v.api.RestoreBackup(v.ctx, id, restoreRequest(f))
 			if err != nil {
-				return awaitingApproval(v, id, err)
+				return awaitingOwnRequest(v, err, "restore", id)
 			}
 			return restoreOutcome(&r), nil
 		},
@@ -273,7 +273,7 @@ var backupOperations = []*operation{
 		run: func(v *request, id string, f formValues) (outcome, error) {
 			dismissed, err := v.api.DismissBackup(v.ctx, id, wire.DismissBackupRequest{Reason: f.text("reason")})
 			if err != nil {
-				return awaitingApproval(v, id, err)
+				return awaitingOwnRequest(v, err, "dismissal", id)
 			}
 			return done("The finding was dismissed for %s.", dismissed.Backup), nil
 		},

@@ -223,8 +223,10 @@ func certificateOutcome(v *request, id string, chain *wire.CertificateChain, err
 	if !denied || !v.can(v.permission) {
 		return outcome{}, err
 	}
-	if p, _ := v.api.CertificateProcedure(v.ctx, id); p.Request == "" {
-		return outcome{}, err
+
+	p, _ := v.api.CertificateProcedure(v.ctx, id) // without it, the denial is shown
+	if r, missing := clusterRequest(v, p.Request); missing != nil || !v.ownsRequest(&r) {
+		return awaitingApprover(v, err)
 	}
 	return outcome{kind: kindRequested, preview: &alert{
 		Level: "notice", Lines: []string{"Requested. The certificate has not changed yet.", sentence(denial)},

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"cryptoserve/api/client"
-	"cryptoserve/api/procedure"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
 )
@@ -38,34 +37,22 @@ func awaitingOperator(v *request, title, denial string) outcome {
 	return out
 }
 
-// awaitingRequest passes on the error of an operation, unless it is among the requests that await a second operator.
-func awaitingRequest(v *request, err error, isAmong func([]wire.ClusterRequest) bool) (outcome, error) {
+// awaitingOwnRequest passes on the error of an operation, unless the user's own request of that kind awaits a second
+// operator. An empty resource matches any.
+func awaitingOwnRequest(v *request, err error, kind, resource string) (outcome, error) {
 	denial, denied := denialOf(err)
 	if !denied {
 		return outcome{}, err
 	}
 
 	pending, _ := v.api.ClusterRequests(v.ctx) // without the list, the denial is shown
-	if !isAmong(pending.Requests) {
+	requested := slices.ContainsFunc(pending.Requests, func(r wire.ClusterRequest) bool {
+		return r.Kind == kind && v.ownsRequest(&r) && (resource == "" || r.Resource == resource)
+	})
+	if !requested {
 		return awaitingApprover(v, err)
 	}
 	return awaitingOperator(v, "Requested: a second operator must approve", denial), nil
-}
-
-// awaitingApproval is awaitingRequest for a restore or dismissal.
-func awaitingApproval(v *request, backup string, err error) (outcome, error) {
-	return awaitingRequest(v, err, func(pending []wire.ClusterRequest) bool {
-		return procedure.PendingDecision(backup, pending) != nil
-	})
-}
-
-// awaitingOwnRequest is awaitingRequest for the user's request of a kind. An empty resource matches any.
-func awaitingOwnRequest(v *request, err error, kind, resource string) (outcome, error) {
-	return awaitingRequest(v, err, func(pending []wire.ClusterRequest) bool {
-		return slices.ContainsFunc(pending, func(r wire.ClusterRequest) bool {
-			return r.Kind == kind && v.ownsRequest(&r) && (resource == "" || r.Resource == resource)
-		})
-	})
 }
 
 // awaitingApprover passes on the error of an approval, unless it was recorded and needs another.

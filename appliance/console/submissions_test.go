@@ -1,6 +1,7 @@
 package console
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -100,6 +101,23 @@ func TestARecordedApprovalIsRecognizedByItsReason(t *testing.T) {
 		_, err := awaitingApprover(visitWith(t, nil, "/"), &client.Error{Status: http.StatusForbidden, Reason: reason})
 		if recognized := err == nil; recognized != want {
 			t.Errorf("reason %q: got %v", reason, err)
+		}
+	}
+}
+
+func TestADenialBesideAnotherUsersRequestIsNoRequest(t *testing.T) {
+	denial := &client.Error{Status: http.StatusForbidden}
+	for requester, want := range map[string]bool{"ann": true, "bob": false} {
+		v := visitWith(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			_, _ = io.WriteString(w, `{"request":"r","requests":[{"id":"r","kind":"restore","resource":"b","requester":"`+requester+`"}]}`)
+		}, "/", rbac.InstallNodeCertificate)
+		v.permission = rbac.InstallNodeCertificate
+
+		restore, _ := awaitingOwnRequest(v, denial, "restore", "b")
+		certificate, _ := certificateOutcome(v, "node", nil, denial)
+		if (restore.kind == kindRequested) != want || (certificate.kind == kindRequested) != want {
+			t.Errorf("%s's request: restore %v, certificate %v", requester, restore.kind, certificate.kind)
 		}
 	}
 }
