@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 	"time"
 
@@ -131,7 +130,5 @@ func setSchedule(v *request, _ string, f formValues) (outcome, error) {
 		return done("The backup schedule was saved. Frequency: %s. Retention: %s.", formatInterval(saved.EveryMinutes),
 			formatRetention(&saved)), nil
 	}
-	return awaitingRequest(v, err, func(pending []wire.ClusterRequest) bool {
-		return slices.ContainsFunc(pending, func(r wire.ClusterRequest) bool { return r.Schedule != nil && *r.Schedule == s })
-	})
+	return awaitingRequest(v, err, func(r *wire.ClusterRequest) bool { return r.Schedule != nil && *r.Schedule == s })
 }

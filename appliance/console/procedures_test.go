@@ -224,12 +224,13 @@ func TestLostWritesUnderDualControl(t *testing.T) {
 		t.Error("the recovery offers to force the restore")
 	}
 	s.responses["restore"] = wire.Problem{Status: http.StatusForbidden, Code: "forbidden", Detail: "needs an approver"}
-	s.responses["requests"] = wire.ClusterRequests{
-		Requests: []wire.ClusterRequest{{ID: "r1", Kind: "restore", Resource: "b1"}},
-	}
+	requests := []wire.ClusterRequest{{ID: "r1", Kind: "restore", Resource: "b1", Requester: "ann"}}
+	s.responses["requests"] = wire.ClusterRequests{Requests: requests}
 	form := s.plan(text)
 	form.Set("confirm", "b1")
 	s.open(restore, form, "No changes have been made yet")
+
+	requests[0].Requester = "bob"
 	s.open(back, nil, "/console/do/approve-restore/r1?back=")
 }
 

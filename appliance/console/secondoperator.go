@@ -37,22 +37,25 @@ func awaitingOperator(v *request, title, denial string) outcome {
 	return out
 }
 
-// awaitingOwnRequest passes on the error of an operation, unless the user's own request of that kind awaits a second
-// operator. An empty resource matches any.
-func awaitingOwnRequest(v *request, err error, kind, resource string) (outcome, error) {
+// awaitingRequest passes on the error of an operation, unless a matching request of the user awaits a second operator.
+func awaitingRequest(v *request, err error, matches func(*wire.ClusterRequest) bool) (outcome, error) {
 	denial, denied := denialOf(err)
 	if !denied {
 		return outcome{}, err
 	}
 
 	pending, _ := v.api.ClusterRequests(v.ctx) // without the list, the denial is shown
-	requested := slices.ContainsFunc(pending.Requests, func(r wire.ClusterRequest) bool {
-		return r.Kind == kind && v.ownsRequest(&r) && (resource == "" || r.Resource == resource)
-	})
-	if !requested {
+	if !slices.ContainsFunc(pending.Requests, func(r wire.ClusterRequest) bool { return v.ownsRequest(&r) && matches(&r) }) {
 		return awaitingApprover(v, err)
 	}
 	return awaitingOperator(v, "Requested: a second operator must approve", denial), nil
+}
+
+// awaitingOwnRequest is awaitingRequest for a request of a kind. An empty resource matches any.
+func awaitingOwnRequest(v *request, err error, kind, resource string) (outcome, error) {
+	return awaitingRequest(v, err, func(r *wire.ClusterRequest) bool {
+		return r.Kind == kind && (resource == "" || r.Resource == resource)
+	})
 }
 
 // awaitingApprover passes on the error of an approval, unless it was recorded and needs another.
