@@ -22,6 +22,9 @@ type Attestation struct {
 
 	Scope Scope         `json:"scope"`
 	Logs  []AttestedLog `json:"logs"`
+	// FingerprintsSince is when every node began to record fingerprints and to mark relaxed audit. It is the zero time if
+	// they always did, and nil if they do not yet.
+	FingerprintsSince *time.Time `json:"fingerprints_since,omitempty"`
 	// Gaps lists the logs that may have had records in the interval that are no longer available.
 	Gaps []AttestedGap `json:"gaps,omitempty"`
 }

@@ -119,7 +119,11 @@ func appendRest(b []byte, r *Record) []byte {
 	b = append(b, r.Result.String()...)
 	b = append(b, '"')
 	b = appendField(b, `,"code":`, r.Code)
-	b = appendField(b, `,"cause":`, r.Cause)
+	if r.Fingerprints.count > 0 {
+		b = appendFingerprints(append(b, `,"cause":`...), &r.Fingerprints)
+	} else {
+		b = appendField(b, `,"cause":`, r.Cause)
+	}
 	if r.Policies != "" {
 		b = appendString(append(b, `,"policies":`...), r.Policies, maxPolicies)
 	}

@@ -52,8 +52,8 @@ func appendItems(b []byte, r *Record) []byte {
 		if own == r.KeyID {
 			own = ""
 		}
-		if item.Code != "" || item.Cause != "" || own != "" {
-			b = appendItemText(b, [...]string{item.Code, item.Cause, own}, keyID)
+		if item.Code != "" || item.Cause != "" || item.Fingerprints.count > 0 || own != "" {
+			b = appendItemText(b, item, own, keyID)
 		}
 		b = append(b, "],"...)
 	}
@@ -61,18 +61,30 @@ func appendItems(b []byte, r *Record) []byte {
 	return b
 }
 
-// appendItemText appends an item's code, cause and key ID, omitting trailing empty strings. It also omits the item's
-// key ID if its encoding equals keyID, the encoded key ID of the record. Two different IDs can have the same encoding
-// after truncation.
-func appendItemText(b []byte, text [len(itemText)]string, keyID []byte) []byte {
+// appendItemText appends an item's code, its cause and own, its key ID, omitting trailing empty strings. It also omits
+// the item's key ID if its encoding equals keyID, the encoded key ID of the record. Two different IDs can have the same
+// encoding after truncation.
+func appendItemText(b []byte, item *Item, own string, keyID []byte) []byte {
 	end := len(b)
-	for i, s := range text {
-		b = append(b, ',')
-		start := len(b)
-		b = appendString(b, s, itemText[i])
-		if s != "" && (i < len(itemText)-1 || !bytes.Equal(unquoted(b[start:]), keyID)) {
-			end = len(b)
-		}
+	b = appendString(append(b, ','), item.Code, maxItemWord)
+	if item.Code != "" {
+		end = len(b)
+	}
+
+	if item.Fingerprints.count > 0 {
+		b = appendFingerprints(append(b, ','), &item.Fingerprints)
+	} else {
+		b = appendString(append(b, ','), item.Cause, maxItemWord)
+	}
+	if item.Cause != "" || item.Fingerprints.count > 0 {
+		end = len(b)
+	}
+
+	b = append(b, ',')
+	start := len(b)
+	b = appendString(b, own, maxItemKey)
+	if own != "" && !bytes.Equal(unquoted(b[start:]), keyID) {
+		end = len(b)
 	}
 	return b[:end]
 }

@@ -44,6 +44,8 @@ type Record struct {
 	// CommitIndex is the Raft log index of the operation's last write. It orders the changes of all nodes, and shows that
 	// the values were recorded even if there are none.
 	CommitIndex uint64
+	// Fingerprints names the ciphertexts of a single operation. They take the place of Cause; see fingerprint.go.
+	Fingerprints Fingerprints
 	// Reserve lets the record use the space that remains when the disk is full. It is not stored.
 	Reserve Reserve
 
@@ -56,6 +58,8 @@ type Item struct {
 	In, Out int    // sizes in bytes
 	Code    string // fault code, empty when the operation succeeded
 	Cause   string // as in Record
+
+	Fingerprints Fingerprints // as in Record
 }
 
 // Result is the outcome of an operation. Append rejects the zero value.

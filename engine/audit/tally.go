@@ -36,6 +36,9 @@ const (
 	// TallyDistance is the number of records within which a record's tally follows it, unless the node is overloaded.
 	TallyDistance = 8 * tallyRecords
 
+	// CauseRelaxed is the cause of the tallies of a log with Relaxed durability.
+	CauseRelaxed = "relaxed"
+
 	tallyResource = "records %d to %d"
 	// applianceClass counts the appliance-level records. No tenant has this ID.
 	applianceClass = "(appliance)"
