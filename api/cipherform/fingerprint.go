@@ -1,0 +1,250 @@
+package cipherform
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"strconv"
+	"unicode/utf8"
+)
+
+// The SDK cannot import package envelope, so this file reads the few header fields that it needs. A test compares both.
+
+const (
+	fingerprintBytes = 8
+	maxHeader        = 4096
+	commitmentBytes  = 32
+	tagBytes         = 16
+	// minHeaderless is the length of a nonce and a tag, the shortest ciphertext of a named key.
+	minHeaderless = 12 + tagBytes
+	// hexProbe hex digits in a row identify hex. The base64 of a ciphertext starts with them with probability 2^-49.
+	hexProbe = 32
+	// maxEncodings limits nesting, such as the hex dump of a column that holds JSON with base64.
+	maxEncodings = 3
+
+	vaultPrefix  = "vault:v"
+	streamEnding = `","seg":65536}`
+	padding      = " \t\r\n\""
+)
+
+var (
+	errNoCiphertext = errors.New("the value is not a ciphertext in binary, base64, hex, ENC:, vault:vN: or JSON form")
+	errIncomplete   = errors.New("the ciphertext is truncated or damaged")
+	errSeveral      = errors.New("the value contains several ciphertexts; supply only one")
+)
+
+// Identity is what a stored ciphertext reveals without a key. Nothing in it is authenticated.
+type Identity struct {
+	// Fingerprint is the last bytes of the binary ciphertext, or of a stream's key commitment.
+	Fingerprint [fingerprintBytes]byte
+	// Context and KeyID come from the header. Both are empty for a headerless ciphertext, and Context is also empty
+	// for a hybrid ciphertext of upstream CryptoServe.
+	Context, KeyID string
+	// VaultVersion is the N of vault:vN:, or 0 for any other form.
+	VaultVersion uint32
+	Stream       bool
+}
+
+// Fingerprint identifies a ciphertext in any stored form: binary, base64 in either alphabet, a column value, an encrypt
+// response, vault:vN:BASE64, or hex with or without the prefix \x or 0x. For a stream, the header is enough.
+//
+// It never takes text for a binary ciphertext. It cannot detect a missing end, or tell a headerless ciphertext from
+// other random bytes. Its errors do not quote the value.
+func Fingerprint(value []byte) (Identity, error) {
+	for range maxEncodings + 1 {
+		if IsBinary(value) || !resemblesText(value) {
+			return identify(value)
+		}
+
+		text := bytes.TrimRight(bytes.TrimLeft(value, "\ufeff"+padding), padding)
+		if rest, isVault := bytes.CutPrefix(text, []byte(vaultPrefix)); isVault {
+			return identifyVault(rest)
+		}
+
+		decoded, err := decodeOnce(text)
+		if err != nil {
+			return identifyStreamHead(decoded, err)
+		}
+		value = decoded
+	}
+	return Identity{}, errNoCiphertext
+}
+
+// resemblesText reports whether b is UTF-8, or mostly ASCII as in Latin-1 or UTF-16. The shortest ciphertext passes for
+// text with a probability near 10^-7, and is then rejected.
+func resemblesText(b []byte) bool {
+	if utf8.Valid(b) {
+		return true
+	}
+
+	unusual := 0
+	for _, c := range b {
+		isUsual := ' ' <= c && c <= '~' || c == 0 || c == '\t' || c == '\r' || c == '\n'
+		if !isUsual {
+			unusual++
+		}
+	}
+	return unusual < len(b)/8
+}
+
+// decodeOnce removes the outermost encoding. With an error, it returns the bytes that precede the problem.
+func decodeOnce(text []byte) ([]byte, error) {
+	if bytes.HasPrefix(text, []byte("{")) {
+		return ciphertextField(text)
+	}
+	if digits, isHex := cutHexPrefix(text); isHex {
+		return decodeHex(digits)
+	}
+
+	text, form := CutPrefix(text)
+	decoded, err := decodeBase64(text)
+	if IsBinary(decoded) {
+		return decoded, err
+	}
+
+	// Without a header, only the spelling tells a ciphertext from a sentence.
+	if err != nil || form == Column || bytes.ContainsAny(text, " \t\"") {
+		return nil, errNoCiphertext
+	}
+	return decoded, nil
+}
+
+// ciphertextField returns the ciphertext in a response of the native or the Vault-compatible API.
+func ciphertextField(text []byte) ([]byte, error) {
+	var response struct {
+		Ciphertext string `json:"ciphertext"`
+		Data       struct {
+			Ciphertext string `json:"ciphertext"`
+		} `json:"data"`
+	}
+	if json.Unmarshal(text, &response) != nil {
+		return nil, errNoCiphertext
+	}
+	if response.Ciphertext != "" && response.Data.Ciphertext != "" {
+		return nil, errSeveral
+	}
+	return []byte(response.Ciphertext + response.Data.Ciphertext), nil
+}
+
+// cutHexPrefix reports whether text is hex. The prefix 0x does not decide that, because base64 can start with it.
+func cutHexPrefix(text []byte) (digits []byte, isHex bool) {
+	if digits, found := bytes.CutPrefix(text, []byte(`\x`)); found {
+		return digits, true
+	}
+	if digits, found := bytes.CutPrefix(text, []byte(`\\x`)); found { // COPY and pg_dump escape the backslash
+		return digits, true
+	}
+
+	digits = bytes.TrimPrefix(text, []byte("0x"))
+	var probe [hexProbe / 2]byte
+	_, err := hex.Decode(probe[:], digits[:min(len(digits), hexProbe)])
+	return digits, err == nil
+}
+
+func decodeHex(digits []byte) ([]byte, error) {
+	if bytes.IndexByte(digits, '\n') >= 0 { // xxd wraps its output
+		digits = bytes.Join(bytes.Fields(digits), nil)
+	}
+
+	decoded, err := hex.AppendDecode(nil, digits)
+	if err != nil {
+		return decoded, errIncomplete
+	}
+	return decoded, nil
+}
+
+func decodeBase64(text []byte) ([]byte, error) {
+	if end := bytes.IndexByte(text, '='); end >= 0 && len(bytes.TrimLeft(text[end:], "="+padding)) > 0 {
+		decoded, _ := decodeBase64(text[:end])
+		return decoded, errSeveral
+	}
+
+	decoded, err := base64.RawStdEncoding.AppendDecode(nil, pack(make([]byte, 0, len(text)), text))
+	if err != nil {
+		return decoded, errIncomplete
+	}
+	return decoded, nil
+}
+
+// identifyVault identifies the text that follows vaultPrefix.
+func identifyVault(text []byte) (Identity, error) {
+	digits, encoded, _ := bytes.Cut(text, []byte(":"))
+	version, err := strconv.ParseUint(string(digits), 10, 32)
+	if err != nil {
+		return Identity{}, errNoCiphertext
+	}
+
+	ciphertext, err := decodeBase64(encoded)
+	if err != nil {
+		return Identity{}, err
+	}
+
+	id, err := identify(ciphertext)
+	if err != nil {
+		return Identity{}, err
+	}
+	id.VaultVersion = max(uint32(version), 1) // version 0 is an old spelling of version 1
+	return id, nil
+}
+
+// identifyStreamHead accepts text that failed to decode if it is a stream, whose head may be cut anywhere.
+func identifyStreamHead(head []byte, cause error) (Identity, error) {
+	id, err := identify(head)
+	if err != nil || !id.Stream || errors.Is(cause, errSeveral) {
+		return Identity{}, cause
+	}
+	return id, nil
+}
+
+// identify identifies a binary ciphertext.
+func identify(ciphertext []byte) (Identity, error) {
+	if !IsBinary(ciphertext) {
+		if len(ciphertext) < minHeaderless {
+			return Identity{}, errNoCiphertext
+		}
+		return Identity{Fingerprint: lastBytes(ciphertext)}, nil
+	}
+
+	length := int(binary.BigEndian.Uint16(ciphertext))
+	if length > maxHeader || len(ciphertext) < 2+length {
+		return Identity{}, errIncomplete
+	}
+
+	header, body := ciphertext[2:2+length], ciphertext[2+length:]
+	id := Identity{Context: string(headerField(header, `,"ctx":"`)), KeyID: string(headerField(header, `,"kid":"`))}
+	if id.KeyID == "" || !bytes.HasSuffix(header, []byte("}")) {
+		return Identity{}, errIncomplete
+	}
+
+	if bytes.Contains(header, []byte(`,"seg":`)) {
+		commitment, err := base64.StdEncoding.AppendDecode(nil, headerField(header, `,"kc":"`))
+		if err != nil || len(commitment) != commitmentBytes || !bytes.HasSuffix(header, []byte(streamEnding)) {
+			return Identity{}, errIncomplete
+		}
+		id.Fingerprint, id.Stream = lastBytes(commitment), true
+		return id, nil
+	}
+
+	if len(body) < tagBytes {
+		return Identity{}, errIncomplete
+	}
+	if bytes.Contains(body, []byte(`{"v":4,"ctx":"`)) || bytes.Contains(body, []byte(`{"v":3,"ctx":"`)) {
+		return Identity{}, errSeveral
+	}
+	id.Fingerprint = lastBytes(body)
+	return id, nil
+}
+
+// headerField returns the string that follows opening. A header contains no escapes.
+func headerField(header []byte, opening string) []byte {
+	_, rest, _ := bytes.Cut(header, []byte(opening))
+	value, _, _ := bytes.Cut(rest, []byte(`"`))
+	return value
+}
+
+func lastBytes(b []byte) [fingerprintBytes]byte {
+	return [fingerprintBytes]byte(b[len(b)-fingerprintBytes:])
+}
