@@ -63,7 +63,8 @@ var importRules = []importRule{
 	{"a node does not depend on tools", "appliance/...", "tools/..."},
 }
 
-const sdkPackages = "api/sdk/... api/client api/credentials api/wire api/omission api/cipherform engine/crypto/algs engine/sys/atomicfile engine/sys/filelock"
+const sdkPackages = "api/sdk/... api/client api/credentials api/wire api/omission api/cipherform api/requestid " +
+	"engine/crypto/algs engine/redact engine/sys/atomicfile engine/sys/filelock"
 
 func except(patterns string) string { return "!" + strings.Join(strings.Fields(patterns), " !") }
 

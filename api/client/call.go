@@ -284,7 +284,7 @@ func (c *Client) accessToken(ctx context.Context, op operation) (string, error) 
 	if c.token == nil {
 		return "", ErrNoToken
 	}
-	token, err := c.token.Token(ctx)
+	token, err := c.token.Token(withoutLabel(ctx)) // a new token serves all callers
 	if err == nil && !isValidBearerToken(token) {
 		return "", ErrNoToken
 	}
@@ -306,7 +306,8 @@ func (c *Client) newRequest(ctx context.Context, op operation, token string, bod
 		return req, nil
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
-	sendDigest(ctx, req.Header)
+	sendLabel(ctx, req.Header)
+	sendDigest(ctx, req.Header) // replaces a labeled ID
 	sendManifestMark(ctx, req.Header)
 	sendAwaitRevocations(ctx, req.Header)
 	if plan, ok := ctx.Value(planKey{}).(string); ok && op.method != http.MethodGet {

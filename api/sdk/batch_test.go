@@ -24,6 +24,7 @@ type echoRequest struct {
 	Items []echoItem
 
 	path   string
+	id     string        // X-Request-Id
 	answer chan struct{} // closed to let a held request proceed
 	ended  chan struct{} // closed when the request has been answered or aborted
 }
@@ -57,6 +58,7 @@ func (n *echoNode) open(t *testing.T, coalesce bool) *App {
 
 func (n *echoNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	in := &echoRequest{path: r.URL.Path, answer: make(chan struct{}), ended: make(chan struct{})}
+	in.id = r.Header.Get("X-Request-Id")
 	defer close(in.ended)
 	if err := json.NewDecoder(r.Body).Decode(in); err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/api/client"
+	"cryptoserve/api/requestid"
 )
 
 const (
@@ -28,6 +29,7 @@ const (
 type laneKey struct {
 	decrypt                   bool
 	context, usage, algorithm string
+	label                     requestid.Label // set by coalescer.do
 }
 
 // coalescer combines concurrent calls into batch requests, in the manner of a database's group commit. A call is sent
@@ -88,6 +90,8 @@ func (c *coalescer) do(ctx context.Context, key laneKey, item Item, single func(
 	if c == nil || item.encodedLen() > maxCoalescedBytes || ctx.Err() != nil {
 		return single(ctx)
 	}
+	key.label = requestid.FromContext(ctx)
+
 	c.mu.Lock()
 	l := c.lanes[key]
 	if l == nil {
@@ -195,7 +199,8 @@ func (c *coalescer) start(l *lane) {
 		l.large++
 	}
 	// The request belongs to no single caller, so it inherits no caller's deadline or context values.
-	ctx, cancel := context.WithDeadline(context.Background(), b.created.Add(c.timeout))
+	labeled := requestid.NewContext(context.Background(), l.key.label)
+	ctx, cancel := context.WithDeadline(labeled, b.created.Add(c.timeout))
 	b.cancel = cancel
 	go func() {
 		defer cancel()

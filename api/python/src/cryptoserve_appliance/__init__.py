@@ -53,6 +53,7 @@ from .errors import (
     UnavailableError,
     UnsupportedMediaTypeError,
 )
+from .labels import label
 from .operations import DataKey, Decrypted, Usage
 from .service import AsyncClient, AsyncCryptoServe, Client, CryptoServe
 
@@ -116,6 +117,7 @@ __all__ = [
     "UnsupportedMediaTypeError",
     "Usage",
     "calls",
+    "label",
 ]
 
 # The errors of encrypted columns need SQLAlchemy, which is optional, so they are imported on first use.

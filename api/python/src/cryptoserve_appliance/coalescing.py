@@ -1,6 +1,6 @@
 """Combines concurrent encrypt and decrypt calls into batch requests.
 
-Calls with the same operation, context and usage share a lane, which has at most one request in flight. A call that
+Calls with the same operation, context, usage and label share a lane, with at most one request in flight. A call that
 finds its lane idle is sent immediately, as a single request. Calls that arrive in the meantime are sent as one batch
 when that request completes, so there is no timer, and batches grow with the load. A request that must
 wait before a retry gives up its lane, so that it delays no other calls.
@@ -16,7 +16,7 @@ import threading
 from dataclasses import dataclass, field
 from typing import Any, Callable, Dict, List, NamedTuple, Optional, Set, Tuple, Union
 
-from . import batches, calls
+from . import batches, calls, labels
 from .batches import Builder, Item
 from .errors import AuthenticationError, ConnectionFailed, CryptoServeError, UnavailableError
 from .protocol import Pause, Protocol, Steps
@@ -29,11 +29,12 @@ BATCH: Dict[str, Builder] = {"encrypt": calls.encrypt_batch, "decrypt": calls.de
 
 
 class Lane(NamedTuple):
-    """The request members that all calls in a batch share."""
+    """The request members and the label that all calls in a batch share."""
 
     operation: str
     context: str
     usage: Optional[str] = None
+    label: str = ""
 
     def shared(self) -> Dict[str, Any]:
         """Returns the members for a request body."""
@@ -202,7 +203,8 @@ class TaskCoalescer:
                     call.wake.set_result(None)
             release()
 
-        sender = loop.create_task(self._run(_holding_lane(_together(lane, batch), release)))
+        steps = labels.pinned(lane.label, _together(lane, batch))
+        sender = loop.create_task(self._run(_holding_lane(steps, release)))
         self._senders.add(sender)
         sender.add_done_callback(finish)
 

@@ -19,7 +19,7 @@ from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Sequenc
 from sqlalchemy import event, orm
 from sqlalchemy.engine import Engine, cursor
 
-from . import fields
+from . import fields, labels
 from .errors import CryptoServeError
 from .sql_guard import Encrypted, EncryptedColumnError
 
@@ -200,12 +200,13 @@ def unpacking(read: Callable[[List[Any]], List[Any]]) -> Callable[[Any], Optiona
 class _Decrypting:
     """Wraps the fetch strategy of a result, and replaces each encrypted value by a 1-tuple of its plaintext or error.
 
-    An error is raised only when the application reaches its row.
+    An error is raised only when the application reaches its row. The requests keep the label of the statement, if any.
     """
 
     def __init__(self, inner: Any, readers: List[Tuple[int, Any]]) -> None:
         self._inner, self._readers = inner, readers
         self._rows: Deque[Any] = deque()
+        self._label = labels.current()
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._inner, name)
@@ -222,11 +223,17 @@ class _Decrypting:
         columns: List[Any] = list(zip(*rows))
         for position, read in self._readers if columns else ():
             try:
-                results = read(columns[position])
+                results = self._read(read, columns[position])
             except CryptoServeError as error:  # the rows have left the cursor, and must not be skipped silently
                 results = [None if value is None else error for value in columns[position]]
             columns[position] = zip(results)
         return list(zip(*columns))
+
+    def _read(self, read: Callable[[Any], List[Any]], values: Any) -> List[Any]:
+        if not self._label:
+            return read(values)
+        with labels.Block(self._label):
+            return read(values)
 
     def buffer(self, result: Any) -> None:
         """Decrypts all remaining rows now."""

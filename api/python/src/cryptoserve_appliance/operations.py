@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, AnyStr, Callable, Dict, Iterable, List, Optional, Tuple, Union
 
-from . import advice, batches, calls, coalescing, forms
+from . import advice, batches, calls, coalescing, forms, labels
 from .batches import AssociatedData, Item
 from .coalescing import Coalescer, Lane
 from .completeness import WHOLE, Output, Part
@@ -354,6 +354,8 @@ class Operations:
     def _send(self, lane: Lane, item: Item) -> Steps[Any]:
         """Encrypts or decrypts one item on a node, together with concurrent calls if coalescing is enabled."""
         if self.coalescer and batches.size_of(item) <= coalescing.MAX_CALL_BYTES:
+            if label := labels.current():
+                lane = lane._replace(label=label)
             yield from self.protocol.admit()
             return (yield Delegate(functools.partial(self.coalescer.submit, self.protocol, lane, item)))
         return (yield from coalescing.alone(self.protocol, lane, item))

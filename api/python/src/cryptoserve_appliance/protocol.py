@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from typing import Any, Callable, Collection, Dict, Generator, List, Mapping, Optional, TypeVar, Union
 from urllib.parse import urlencode
 
-from . import advice, calls, nodes
+from . import advice, calls, labels, nodes
 from .errors import AnswerError, CertificateError, ConnectionFailed, CryptoServeError, clean, http_date, problem
 from .nodes import READY, Nodes
 from .request import Request
@@ -289,6 +289,7 @@ class Protocol:
         path = request.path + ("?" + urlencode(query) if query else "")
         context = str((request.body or request.query).get("context", ""))
         own_token = request.authenticated and not token
+        label = labels.current() if own_token else ""  # the other requests obtain tokens, which serve all callers
         # A stream may wait for another call that produces its input, so it cannot hold a turn or be sent twice at once.
         queued = own_token and not stream
         reads = request.method == "GET" and request.authenticated
@@ -303,6 +304,8 @@ class Protocol:
             shown = (yield from self.tokens.token(self)) if own_token else token
             if request.authenticated and shown:  # there is no token if a client certificate is used
                 headers = {**headers, "Authorization": "Bearer " + shown}
+            if label:
+                headers = {**headers, "X-Request-Id": labels.new_id(label)}
             node = yield from self._pick(avoid, check=stream or path == REFRESH_PATH)
             has_time = self.can_refresh() if path == REFRESH_PATH else time.monotonic() < self.deadline
             if not has_time:

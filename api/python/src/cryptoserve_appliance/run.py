@@ -8,7 +8,7 @@ from concurrent import futures
 from contextlib import suppress
 from typing import Any, AsyncIterator, Callable, Iterator, Optional, TypeVar
 
-from . import async_http, blocking_http, nodes, pools
+from . import async_http, blocking_http, labels, nodes, pools
 from .completeness import Output
 from .errors import AnswerError, CertificateError, ConnectionFailed
 from .files import Place
@@ -96,7 +96,10 @@ class Blocking(_Runner):
         return None
 
     def pieces(self, steps: Steps[Output]) -> Iterator[bytes]:
-        """Yields the chunks of a streamed response."""
+        """Yields the chunks of a streamed response. The request keeps the current label, although it is sent later."""
+        return self._pieces(labels.pinned(labels.current(), steps))
+
+    def _pieces(self, steps: Steps[Output]) -> Iterator[bytes]:
         with unwrapping():
             output = self.run(steps)
 
@@ -186,8 +189,11 @@ class Awaiting(_Runner):
             for wrapper in pending:
                 wrapper.cancel()  # detaches the probe from this event loop; its thread continues
 
-    async def pieces(self, steps: Steps[Output]) -> AsyncIterator[bytes]:
-        """Yields the chunks of a streamed response."""
+    def pieces(self, steps: Steps[Output]) -> AsyncIterator[bytes]:
+        """Yields the chunks of a streamed response. The request keeps the current label, although it is sent later."""
+        return self._pieces(labels.pinned(labels.current(), steps))
+
+    async def _pieces(self, steps: Steps[Output]) -> AsyncIterator[bytes]:
         with unwrapping():
             output = await self.run(steps)
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"cryptoserve/engine/redact"
+	"cryptoserve/api/requestid"
 )
 
 // RequestIDs generates request IDs that are unique across processes. An ID is a prefix of 8 random bytes in hex, a
@@ -31,28 +31,11 @@ func (ids RequestIDs) Next() string {
 	return string(strconv.AppendUint(b, ids.count.Add(1), 10))
 }
 
-// maxRequestIDLength is the maximum length of a client-supplied request ID.
-const maxRequestIDLength = 64
-
 // For returns the ID for a request. It uses the client's X-Request-Id header if the value is well-formed and does not
 // look like a credential, and generates a new ID otherwise.
 func (ids RequestIDs) For(r *http.Request) string {
-	if v := r.Header["X-Request-Id"]; len(v) == 1 && validRequestID(v[0]) && !redact.ContainsSecret(v[0]) {
+	if v := r.Header["X-Request-Id"]; len(v) == 1 && requestid.Valid(v[0]) {
 		return v[0]
 	}
 	return ids.Next()
-}
-
-func validRequestID(id string) bool {
-	if id == "" || len(id) > maxRequestIDLength {
-		return false
-	}
-	for i := range len(id) {
-		switch b := id[i]; {
-		case b >= 'a' && b <= 'z', b >= 'A' && b <= 'Z', b >= '0' && b <= '9', b == '.', b == '_', b == '-':
-		default:
-			return false
-		}
-	}
-	return true
 }
