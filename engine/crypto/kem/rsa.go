@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
+	"math/big"
 
 	"cryptoserve/engine/crypto/strength"
 	"cryptoserve/engine/fault"
@@ -137,3 +138,17 @@ func (k oaepPrivate) decrypt(ciphertext, info, aad []byte) ([]byte, error) {
 }
 
 func oaepInfo(op string) error { return malformed(op, "info", "must be empty with RSA-OAEP") }
+
+// CheckOAEPRange returns fault.DecryptFailed unless a ciphertext is less than the modulus of a DER RSAPublicKey (RFC 8017
+// section 5.1.2). An HSM that omits this check would accept a second spelling of a ciphertext, with another fingerprint.
+func CheckOAEPRange(public, ciphertext []byte) error {
+	const op = "kem.Decrypt"
+	key, err := x509.ParsePKCS1PublicKey(public)
+	if err != nil {
+		return badKey(op, "public_key", err)
+	}
+	if new(big.Int).SetBytes(ciphertext).Cmp(key.N) >= 0 {
+		return decryptFailed(op, causeFrame)
+	}
+	return nil
+}

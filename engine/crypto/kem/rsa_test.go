@@ -100,3 +100,16 @@ func TestRSAMultiPrime(t *testing.T) {
 	_, err := ParsePrivate(algs.RSAOAEP2048, x509.MarshalPKCS1PrivateKey(testkeys.RSAThreePrimes()))
 	wantKind(t, "three primes", err, fault.Malformed)
 }
+
+func TestOAEPCiphertextMustBeBelowTheModulus(t *testing.T) {
+	t.Parallel()
+	modulus := new(big.Int).SetBytes(bytes.Repeat([]byte{0x81}, 256))
+	public := x509.MarshalPKCS1PublicKey(&rsa.PublicKey{N: modulus, E: 65537})
+
+	for offset, rejected := range map[int64]bool{-1: false, 0: true, 1: true} {
+		err := CheckOAEPRange(public, new(big.Int).Add(modulus, big.NewInt(offset)).Bytes())
+		if rejected && fault.Of(err) != fault.DecryptFailed || !rejected && err != nil {
+			t.Errorf("the modulus %+d: got %v", offset, err)
+		}
+	}
+}
