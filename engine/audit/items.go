@@ -112,11 +112,11 @@ func (c *cursor) items(l *line) {
 	c.literal(`]`)
 }
 
-// lastTexts calls f with the last string of each batch item, skipping items that have no strings. It is used to index
-// the items' key IDs: if an item has its own key ID, that ID is its last string.
+// lastTexts calls f with the last string of each batch item, unless it has none or that holds fingerprints. It is used
+// to index the items' key IDs: if an item has its own key ID, that ID is its last string.
 func lastTexts(batch []byte, f func([]byte)) {
 	for c := (cursor{b: batch}); !c.stopped(); c.i++ { // skip the comma
-		if _, text := c.item(nil); len(text) > 0 {
+		if _, text := c.item(nil); len(text) > 0 && !bytes.HasPrefix(text, []byte(fingerprintPrefix)) {
 			f(text)
 		}
 		if c.i >= len(c.b) {

@@ -43,13 +43,16 @@ func (b *Base) Record(call *Call, record *audit.Record) error {
 	context := record.Context
 	keyID := record.KeyID
 	cause := record.Cause
+	fingerprints := record.Fingerprints
 	defer func() {
 		record.Resource = resource
 		record.Context = context
 		record.KeyID = keyID
 		record.Cause = cause
+		record.Fingerprints = fingerprints
 	}()
 	b.redactRecord(call, record)
+	b.dropUnearnedFingerprints(record)
 
 	if call.Force {
 		record.Cause = strings.TrimPrefix(cause+", "+CauseForced, ", ")

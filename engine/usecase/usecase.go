@@ -42,6 +42,7 @@ type Base struct {
 	userAgents userAgentCache
 
 	attemptsBeforeDestruction atomic.Uint64
+	fingerprinting            atomic.Bool // see recordsFingerprints
 
 	relyingParty atomic.Pointer[string]
 }

@@ -10,6 +10,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/internal/policyeval"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/keys"
@@ -214,13 +215,19 @@ func checkBatch(in *BatchRequest) error {
 
 // recordItems adds an entry for each item to the audit record.
 func recordItems(r *audit.Record, in *BatchRequest, out *BatchResult) {
+	disclosure := rbac.Action(r.Action).Disclosure()
 	r.Items = make([]audit.Item, len(out.Items))
 	for i := range out.Items {
-		o := &out.Items[i]
-		r.Items[i] = audit.Item{KeyID: o.KeyID, In: len(in.Items[i].Data), Out: len(o.Data)}
-		if o.Err != nil {
+		o, input := &out.Items[i], in.Items[i].Data
+		r.Items[i] = audit.Item{KeyID: o.KeyID, In: len(input), Out: len(o.Data)}
+		switch {
+		case o.Err != nil:
 			r.Items[i].KeyID = cmp.Or(fault.KeyOf(o.Err), o.KeyID)
 			r.Items[i].Code, r.Items[i].Cause = fault.Of(o.Err).Code(), string(fault.CauseOf(o.Err))
+		case disclosure == rbac.DisclosesPlaintext:
+			r.Items[i].Fingerprints = usecase.Releasing(input)
+		case disclosure == rbac.Rewraps:
+			r.Items[i].Fingerprints = audit.Rewrapped(envelope.Fingerprint(input), envelope.Fingerprint(o.Data))
 		}
 		r.Out += len(o.Data)
 	}

@@ -68,6 +68,8 @@ func (s *Service) DataKeyWith(
 		if err != nil || !plaintext {
 			clear(key)
 			key = nil
+		} else {
+			r.Fingerprints = usecase.Releasing(wrapped.Ciphertext)
 		}
 		out = DataKeyResult{Plaintext: key, Wrapped: wrapped}
 		return err

@@ -79,6 +79,7 @@ func (s *Service) Decrypt(ctx context.Context, c *usecase.Call, in *DecryptReque
 func (s *Service) DecryptWith(ctx context.Context, c *usecase.Call, scheme Scheme, in *DecryptRequest) (DecryptResult, error) {
 	r := c.Begin(rbac.Decrypt)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
+	r.Fingerprints = usecase.Releasing(in.Ciphertext)
 	var out DecryptResult
 	err := s.base.RetryIfChanged(ctx, c, &r, func() (err error) {
 		out, err = s.decrypt(ctx, c, scheme, rbac.Decrypt, in, &r)

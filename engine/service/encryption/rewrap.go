@@ -9,6 +9,7 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/usecase"
 )
@@ -31,7 +32,10 @@ func (s *Service) Rewrap(ctx context.Context, c *usecase.Call, in *RewrapRequest
 func (s *Service) RewrapWith(ctx context.Context, c *usecase.Call, scheme Scheme, in *RewrapRequest) (EncryptResult, error) {
 	r := c.Begin(rbac.Rewrap)
 	r.Context, r.In = in.Context, len(in.Ciphertext)
+	old := envelope.Fingerprint(in.Ciphertext)
+
 	out, err := s.rewrap(ctx, c, scheme, rbac.Rewrap, in, &r)
+	r.Fingerprints = audit.Rewrapped(old, envelope.Fingerprint(out.Ciphertext))
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return EncryptResult{}, err
 	}

@@ -161,6 +161,7 @@ func (s *Service) decryptSegments(
 	if err != nil && !errors.Is(err, io.EOF) {
 		return s.failAfterBarrier(ctx, c, classifyReadError(err))
 	}
+	r.Fingerprints = audit.Released(o.Frame.StreamFingerprint())
 	if err := s.base.RecordStart(c, r); err != nil {
 		return err
 	}
@@ -247,6 +248,8 @@ func (s *Service) decryptUnsegmented(
 	if err != nil {
 		return err
 	}
+	r.Fingerprints = usecase.Releasing(frame)
+
 	var got DecryptResult
 	err = s.base.RetryIfChanged(ctx, c, r, func() (err error) {
 		got, err = s.decrypt(ctx, c, native{s}, rbac.DecryptStream, &DecryptRequest{

@@ -42,6 +42,7 @@ func (s *Service) Encapsulate(ctx context.Context, c *usecase.Call, key string) 
 				Warnings: warnings,
 			}
 			r.Out = len(ciphertext)
+			r.Fingerprints = usecase.Releasing(ciphertext)
 			return nil
 		})
 	if err != nil {
@@ -58,6 +59,7 @@ func (s *Service) Decapsulate(
 ) (keyuse.SecretResult, error) {
 	r := c.Begin(rbac.Decapsulate)
 	r.In = len(ciphertext)
+	r.Fingerprints = usecase.Releasing(ciphertext)
 	return s.keyUse.ProcessWithVersion(ctx, c, &r, rbac.Decapsulate, use, keys.PurposeKEM,
 		func(ctx context.Context, v *keys.Version, _ algs.Row) ([]byte, error) {
 			if len(v.Wrapped) != 0 {

@@ -85,6 +85,7 @@ type KeyDecryptRequest struct {
 func (s *Service) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecryptRequest) (keyuse.SecretResult, error) {
 	r := c.Begin(rbac.KeyDecrypt)
 	r.Resource, r.In = in.Key, len(in.Ciphertext)
+	r.Fingerprints = usecase.Releasing(in.Ciphertext)
 	var out keyuse.SecretResult
 	err := s.keyUse.ProcessWithKey(ctx, c, &r, rbac.KeyDecrypt, in.Key, keyuse.VersionChoice{KeyID: in.KeyID}, keys.PurposeEncrypt,
 		func(ctx context.Context, v *keys.Version, row algs.Row, warnings []string) (bool, error) {
@@ -109,6 +110,9 @@ func (s *Service) KeyDecrypt(ctx context.Context, c *usecase.Call, in *KeyDecryp
 // DecryptWithVersion decrypts in the HSM if the key is HSM-protected, and in memory otherwise.
 func (s *Service) DecryptWithVersion(ctx context.Context, v *keys.Version, row algs.Row, in *KeyDecryptRequest) ([]byte, error) {
 	if v.Adopted() {
+		if err := kem.CheckOAEPRange(v.Public, in.Ciphertext); err != nil {
+			return nil, err
+		}
 		return s.hsmKeys.DecryptAdopted(ctx, v, in.Ciphertext, in.AssociatedData)
 	}
 	if len(v.Wrapped) != 0 {
@@ -136,6 +140,9 @@ func (s *Service) hsmDecrypt(ctx context.Context, v *keys.Version, row algs.Row,
 		defer shared.Destroy()
 		return kem.ECIESOpen(row.Name, shared.Reveal(), v.Public, in.Ciphertext, in.Info, in.AssociatedData)
 	case algs.RSAOAEP2048, algs.RSAOAEP3072, algs.RSAOAEP4096:
+		if err := kem.CheckOAEPRange(v.Public, in.Ciphertext); err != nil {
+			return nil, err
+		}
 		return s.hsm.DecryptOAEP(ctx, row.Name, v.Wrapped, in.Ciphertext, in.AssociatedData)
 	default:
 		return s.hsm.DecryptGCM(ctx, v.Wrapped, in.Ciphertext, in.AssociatedData)
