@@ -65,7 +65,7 @@ func newFakeAppliance(t testing.TB, sizes map[string]int) *fakeAppliance {
 		a.nodes[name] = n
 		dir := t.TempDir()
 		var err error
-		config := audit.Config{Dir: filepath.Join(dir, "audit"), Node: name, Durability: audit.Relaxed, Tallies: true}
+		config := audit.Config{Dir: filepath.Join(dir, "audit"), Node: name, Durability: audit.Relaxed, Tallies: true, Unmarked: true}
 		if size <= 100_000 {
 			config.SegmentBytes = 640 << 10 // force multiple segments
 		}

@@ -40,8 +40,8 @@ var plainBytes = []string{
 // event and need no entry.
 var otherNumbers = []string{
 	// Past events.
-	"ActiveAt", "At", "BeganAt", "HeldAt", "LastLookup", "LastProcess", "LastProtect", "LeftAt", "LegacyUsesSince", "MadeAt",
-	"OperatorEnded", "PrunedThrough", "SeenAt", "Since", "Until",
+	"ActiveAt", "At", "BeganAt", "FingerprintsSince", "HeldAt", "LastLookup", "LastProcess", "LastProtect", "LeftAt",
+	"LegacyUsesSince", "MadeAt", "OperatorEnded", "PrunedThrough", "SeenAt", "Since", "Until",
 	// The date that forcing restores, which must not be postponed.
 	"Due",
 	// Validity periods.

@@ -89,3 +89,26 @@ func TestRestoreInPlaceCountsAsAUseThatTheBackupLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestSiteRestoreKeepsWhenFingerprintsBegan(t *testing.T) {
+	const now = 5000
+
+	for _, c := range []struct {
+		version     uint32
+		since, want int64
+	}{{8, 0, now}, {9, 0, 0}, {9, 70, 70}, {9, entity.UnknownTime, now}} {
+		old, rebuilt := statetest.NewCluster(), statetest.NewCluster()
+		old.Cluster.CommandVersion, old.Cluster.FingerprintsSince = c.version, c.since
+		rebuilt.Cluster.CommandVersion, rebuilt.Cluster.ID = 9, old.Cluster.ID+"2"
+
+		lost, empty := New(), New()
+		statetest.MustApply(t, lost, Apply, old)
+		statetest.MustApply(t, empty, Apply, rebuilt)
+
+		backup := backupOf(lost)
+		backup.Cluster = old.Cluster.ID
+		if got := mustRestore(backup, NewView(empty, 1), now).Cluster().FingerprintsSince; got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}

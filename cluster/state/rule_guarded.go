@@ -38,6 +38,7 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 			cluster := *first[entity.Cluster](txn, tableCluster, indexID, "")
 			cluster.LegacyUsesSince = g.At
 			put(txn, tableCluster, &cluster)
+			dateFingerprints(txn, g.At)
 		}
 		return out
 	}
@@ -78,6 +79,9 @@ func applyGuarded(txn *memdb.Txn, g command.Guarded) command.Outcome {
 		recordAppointment(txn, g.User, inside)
 		cancelNomination(txn, g.User, inside)
 		startWaitingPeriod(txn, g.At)
+		if _, finalizes := inside.(command.FinalizeVersion); finalizes {
+			dateFingerprints(txn, g.At)
+		}
 		if mayRemoveOperator {
 			recordOperatorRemoval(txn, g.User, others, g.At)
 			recordLostSeconds(txn, seconded, g.At)

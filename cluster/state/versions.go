@@ -86,10 +86,22 @@ func finalizeVersion(txn *memdb.Txn, c command.FinalizeVersion) command.Outcome 
 
 func setProtocolVersion(txn *memdb.Txn, version uint32) {
 	began := !since3(txn) && version >= 3
+	beginsFingerprints := !since9(txn) && version >= 9
 	replace(txn, tableCluster, first[entity.Cluster](txn, tableCluster, indexID, ""), func(n *entity.Cluster) {
 		n.CommandVersion = version
 		if began { // for finalization by an access recovery; applyGuarded covers users' commands
 			n.LegacyUsesSince = lastRecovery(txn)
 		}
+		if beginsFingerprints { // see dateFingerprints
+			n.FingerprintsSince = entity.UnknownTime
+		}
 	})
+}
+
+// dateFingerprints completes the finalization of version 9, which carries no time, with that of the enclosing command.
+func dateFingerprints(txn *memdb.Txn, at int64) {
+	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
+	if cluster.FingerprintsSince == entity.UnknownTime {
+		amend(txn, tableCluster, cluster, func(c *entity.Cluster) { c.FingerprintsSince = at })
+	}
 }

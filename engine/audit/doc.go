@@ -73,7 +73,7 @@
 // A single goroutine writes the log. Records that arrive while it waits for the disk are committed as a group with one
 // write and one fdatasync. With Strict durability, Append returns after that sync. With Relaxed durability, Append
 // returns once the record is queued and the sync follows within 50 ms, so a power failure can lose the last 50 ms of
-// records.
+// records. A tally with CauseRelaxed marks each second in which that can happen.
 //
 // After a write or sync error, the log rejects all records until it is reopened, because a second sync of the same file
 // can succeed even though the data was lost.

@@ -22,6 +22,7 @@ const (
 	Strict Durability = iota
 	// Relaxed returns once the record is queued. A power failure loses the records queued in the last 50 ms. A killed
 	// process loses the records not yet written: about 1 ms worth, or more while the disk is busy with a sync.
+	// With Config.Tallies, the first records of each second wait for a marker; see relaxed.go.
 	Relaxed
 )
 
@@ -35,8 +36,8 @@ const (
 	// maxQueued is the maximum number of bytes waiting to be written. Append blocks while the queue is at this limit.
 	maxQueued = 4 << 20
 	// maxBody is the size in bytes of the largest record encoding buffer that is kept for reuse. It is enough for a
-	// batch record of MaxItems items with short strings.
-	maxBody = 32 << 10
+	// batch record of MaxItems items with fingerprints and key IDs.
+	maxBody = 128 << 10
 )
 
 // Config configures a Log.
@@ -58,6 +59,8 @@ type Config struct {
 	Durability Durability
 	// Tallies enables Log.Tally, and reserves the tally mark for tallies.
 	Tallies bool
+	// Unmarked omits the markers of Relaxed durability. It is for tests that fabricate a strict log without its syncs.
+	Unmarked bool
 	// StatementCopy is an optional path outside Dir for a second copy of the node's signed retention Statement. The
 	// copy makes it possible to detect that Dir was emptied.
 	StatementCopy string
@@ -167,6 +170,7 @@ type Log struct {
 
 	tallier  tallier
 	tallyDue chan struct{} // signaled after every tallyRecords records
+	markers  relaxedMarkers
 
 	lastWritten time.Time // time of the last record before Open; zero if none
 
@@ -304,6 +308,9 @@ func (l *Log) Append(r *Record) (Receipt, error) {
 		signal(l.wake)
 	}
 	if b.done == nil {
+		if err := l.awaitMarker(r, at, receipt.Sequence); err != nil {
+			return Receipt{}, err
+		}
 		return receipt, nil
 	}
 	<-b.done

@@ -245,6 +245,9 @@ func (t *tallier) flush(l *Log, at time.Time) error {
 		Time: at, Kind: rbac.KindAppliance.String(), Source: "local", Action: tallyAction,
 		Resource: fmt.Sprintf(tallyResource, t.first, t.last), Result: Success, tally: true,
 	}
+	if l.cfg.marksRelaxed() {
+		r.Cause = CauseRelaxed
+	}
 	for class, n := range t.counts {
 		r.Items = append(r.Items, Item{KeyID: tallyTag(l.cfg.Node, t.first, class), In: *n})
 	}

@@ -11,7 +11,7 @@ import (
 // that exactly the tallies have the tally mark.
 func TestTallies(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Dir: t.TempDir(), Node: "node-1", SegmentBytes: 2 << 20, Durability: Relaxed, Tallies: true}
+	cfg := Config{Dir: t.TempDir(), Node: "node-1", SegmentBytes: 2 << 20, Durability: Relaxed, Tallies: true, Unmarked: true}
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

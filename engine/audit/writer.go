@@ -31,7 +31,9 @@ func (l *Log) writeLoop() {
 		b, closing := l.dequeue()
 		// Under load the queue is never empty, so sync based on elapsed time. Also sync before switching segments,
 		// because a closed file cannot be synced.
-		if !dirty.IsZero() && (time.Since(dirty) >= relaxedSyncInterval || b == nil && closing || b != nil && b.seg != l.writing) {
+		leavesSegment := b == nil && closing || b != nil && b.seg != l.writing
+		awaited := l.markers.waiting.Load() > 0
+		if !dirty.IsZero() && (leavesSegment || awaited || time.Since(dirty) >= relaxedSyncInterval) {
 			dirty = time.Time{}
 			if err := l.sync(last); err != nil {
 				l.latch(err)

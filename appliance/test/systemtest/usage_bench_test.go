@@ -83,7 +83,7 @@ type generatedMonth struct {
 }
 
 func (m generatedMonth) write(t *testing.T, dir, node string) {
-	log, err := audit.Open(audit.Config{Dir: filepath.Join(dir, "audit"), Node: node, Durability: audit.Relaxed, Tallies: true})
+	log, err := audit.Open(audit.Config{Dir: filepath.Join(dir, "audit"), Node: node, Durability: audit.Relaxed, Tallies: true, Unmarked: true})
 	must(t, err)
 
 	const days = 30

@@ -57,7 +57,7 @@ var fields = []struct {
 	{keys.Deletion{}, "", "Label"},
 	{entity.Cluster{}, "MasterKCV CAKey Credential APIAuthority.Key NextAuthority.Key", "ID CreatedAt Backups.Revision " +
 		"OperatorEnded LegacyUsesSince MountedTargets RestoredFrom InheritedKeys TimesForced Migrated MigratedFrom BackupReview " +
-		"Approvers.Revoked Approvers.RevokedAt Consents.At Consents.Change"},
+		"Approvers.Revoked Approvers.RevokedAt Consents.At Consents.Change FingerprintsSince"},
 	{entity.ClusterSettings{}, "Secrets", "ChangedAt Parts Quotas Origins SecretBytes"},
 	{entity.SettingsRequest{}, "Settings.Secrets", "UserRevision Settings.ChangedAt Settings.Quotas Settings.Parts " +
 		"Settings.Origins Settings.SecretBytes"},

@@ -49,8 +49,11 @@ func (s *Service) attest(ctx context.Context, c *usecase.Call, from, to time.Tim
 	if tenant := view.Tenant(in.Tenant).Record(); tenant != nil {
 		p.Scope.TenantName = tenant.Name
 	}
+	p.FingerprintsSince = fingerprintsSince(view.Cluster())
+
 	addRemoved := s.attestRemoved(ctx, from, to)
-	extents := s.config.Extents(ctx, from, to)
+	start, end := wholeSeconds(from, to)
+	extents := s.config.Extents(ctx, start, end)
 	if allBusy(extents) {
 		return nil, errTooManySearches
 	}
@@ -65,6 +68,27 @@ func (s *Service) attest(ctx context.Context, c *usecase.Call, from, to time.Tim
 		return nil, err
 	}
 	return json.Marshal(p)
+}
+
+// fingerprintsSince returns the value of audit.Attestation.FingerprintsSince.
+func fingerprintsSince(cluster *entity.Cluster) *time.Time {
+	switch {
+	case !cluster.Since9(), cluster.FingerprintsSince == entity.UnknownTime:
+		return nil
+	case cluster.FingerprintsSince == 0:
+		return &time.Time{}
+	default:
+		return new(time.UnixMilli(cluster.FingerprintsSince).UTC())
+	}
+}
+
+// wholeSeconds widens an interval, so that its export includes the markers of relaxed audit in its first and last second.
+func wholeSeconds(from, to time.Time) (start, end time.Time) {
+	start, end = from.Truncate(time.Second), to.Truncate(time.Second)
+	if end.Before(to) {
+		end = end.Add(time.Second)
+	}
+	return start, end
 }
 
 // markExpired marks the logs from which retention may have removed records of the period. That is ruled out if the log

@@ -68,3 +68,30 @@ func TestExpiredLogsAreGaps(t *testing.T) {
 		}
 	}
 }
+
+func TestAttestedIntervalHasWholeSeconds(t *testing.T) {
+	t.Parallel()
+	at := time.UnixMilli
+
+	for _, c := range [][4]time.Time{{at(1900), at(2001), at(1000), at(3000)}, {at(1000), at(2000), at(1000), at(2000)}, {}} {
+		if start, end := wholeSeconds(c[0], c[1]); !start.Equal(c[2]) || !end.Equal(c[3]) {
+			t.Errorf("%v to %v became %v to %v", c[0], c[1], start, end)
+		}
+	}
+}
+
+func TestAttestationStatesWhenFingerprintsBegan(t *testing.T) {
+	t.Parallel()
+
+	for cluster, want := range map[*entity.Cluster]*time.Time{
+		{CommandVersion: 8}: nil,
+		{CommandVersion: 9}: {},
+		{CommandVersion: 9, FingerprintsSince: entity.UnknownTime}: nil,
+		{CommandVersion: 9, FingerprintsSince: 70}:                 new(time.UnixMilli(70)),
+	} {
+		got := fingerprintsSince(cluster)
+		if (got == nil) != (want == nil) || got != nil && !got.Equal(*want) {
+			t.Errorf("version %d, since %d: got %v, want %v", cluster.CommandVersion, cluster.FingerprintsSince, got, want)
+		}
+	}
+}
