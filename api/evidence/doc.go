@@ -30,4 +30,8 @@
 // Verify returns Verified only if all of this holds for the entire period and for every node, and if it has accounted
 // for every file. It returns Tampered if the export contradicts its hashes or signatures, and Incomplete otherwise.
 // Report.Seal names the user who vouches for a pack's other files, and Check.Sealer requires one.
+//
+// # Reads
+//
+// FindReads uses the fingerprints in verified records to prove which rows of a table a subject read.
 package evidence

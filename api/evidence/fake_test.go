@@ -43,6 +43,8 @@ type fakeAppliance struct {
 	calls  int
 	failAt int // number of the call that fails; 0 for none
 
+	fingerprintsSince *time.Time // as attested
+
 	keys sync.Map // keys of each signed log, by origin
 }
 

@@ -28,6 +28,7 @@ func (a attesting) AuditAttestation(ctx context.Context, from, to time.Time) (wi
 // attest writes an attestation to the first node's log, without signing it.
 func (a attesting) attest(ctx context.Context, from, to time.Time) (wire.AuditAttestation, error) {
 	says := audit.Attestation{From: from, To: to, At: time.Now(), Scope: Scope{Tenant: a.tenant}}
+	says.FingerprintsSince = a.fingerprintsSince
 	names := slices.Sorted(maps.Keys(a.nodes))
 	for _, name := range names {
 		extent, err := a.nodes[name].log.Extent(ctx, from, to)

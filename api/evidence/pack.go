@@ -234,8 +234,10 @@ func atLeastOne[T any](list []T) []T {
 	return list
 }
 
+const keysTable = "keys"
+
 func (p *packer) writeKeys(ctx context.Context) error {
-	return p.writeInventory(packTable{Name: "keys", Title: "Key versions", What: "states and dates"},
+	return p.writeInventory(packTable{Name: keysTable, Title: "Key versions", What: "states and dates"},
 		[]string{
 			"context", "key", "version", "key_id", "algorithm", "imported", "state", "in_use", "created_at", "deactivated_at", "destroy_at", "destroyed_at",
 			"reason",

@@ -113,7 +113,8 @@ type Check struct {
 	// Sealed requires an evidence pack that any user sealed.
 	Sealed bool
 
-	unfinished bool // do not report unlisted files, which an interrupted Pack leaves
+	unfinished bool        // do not report unlisted files, which an interrupted Pack leaves
+	observer   logObserver // nil if none
 }
 
 // Verify verifies an export. It returns an error if the export cannot be read; verification failures are listed in the
@@ -163,6 +164,9 @@ func (r *Report) check(f exportDir, want Check, receipt audit.Receipt) error {
 	if err != nil {
 		return err
 	}
+	if want.observer != nil {
+		want.observer.begin(attested.Attestation)
+	}
 	cluster := attested.cluster
 	for _, l := range r.Manifest.Logs {
 		if l.First == 0 {
@@ -170,11 +174,15 @@ func (r *Report) check(f exportDir, want Check, receipt audit.Receipt) error {
 		}
 		c := logVerifier{dir: f, report: r, declared: l, actual: Log{Node: l.Node}, attested: attested, extent: attested.extent(l.Node)}
 		c.tallies = tallyChecker{scope: r.Scope, extent: c.extent}
+		c.observer = want.observer
 		if l.Node == receipt.Node {
 			c.receipt = receipt
 		}
 		if err := c.run(policy); err != nil {
 			return fmt.Errorf("log of %s: %w", l.Node, err)
+		}
+		if want.observer != nil {
+			want.observer.endLog()
 		}
 		r.Logs = append(r.Logs, c.actual)
 		if c.tree != nil {

@@ -42,6 +42,7 @@ type logVerifier struct {
 	attested attested
 	extent   *audit.AttestedLog // attested records of the period; nil without an attestation
 	tallies  tallyChecker
+	observer logObserver // nil if none
 
 	first, last recordTime // the first and last records that are signed and not withheld
 	// removedByRetention reports that a retention rule removed the records before the first exported record.
@@ -57,6 +58,7 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 		return err
 	}
 	c.lineHashes = sha256.New()
+	var line audit.Line // it escapes to the observer, so one serves all records
 	for {
 		text, err := c.lines.next()
 		if errors.Is(err, io.EOF) {
@@ -65,7 +67,7 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 		if err != nil {
 			return err
 		}
-		line, err := c.chain.Next(text)
+		line, err = c.chain.Next(text)
 		if err != nil {
 			c.reportBrokenChain(err)
 			return nil
@@ -89,6 +91,9 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 			return nil
 		}
 		c.tallies.add(&line, text)
+		if err := c.observe(&line, text); err != nil {
+			return err
+		}
 	}
 	if !c.verifyTile() {
 		return nil
@@ -105,6 +110,13 @@ func (c *logVerifier) run(policy *checkpoint.Policy) (err error) {
 		return nil
 	}
 	return c.checkHelpers()
+}
+
+func (c *logVerifier) observe(line *audit.Line, text []byte) error {
+	if c.observer == nil || line.Withheld {
+		return nil
+	}
+	return c.observer.record(line, text)
 }
 
 // openTree loads and verifies the signed checkpoint and the inclusion proof for the first exported line.

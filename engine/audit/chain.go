@@ -28,6 +28,8 @@ type Line struct {
 	Withheld bool
 	// Time and Action are the raw field values of the record. They share memory with the input line.
 	Time, Action []byte
+
+	Fields
 }
 
 // Errors returned by Chain.Next.
@@ -40,6 +42,7 @@ var (
 func (c *Chain) Next(b []byte) (Line, error) {
 	l, v := parseLine(b)
 	line := Line{Node: string(l.node), Sequence: l.seq, Hash: l.hash, Prev: l.prev, Time: l.time, Action: l.action}
+	line.Fields = l.fields()
 	if v != lineValid || l.header {
 		if line, v = parseWithheld(b); v != lineValid {
 			return Line{}, ErrInvalidLine

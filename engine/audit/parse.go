@@ -32,6 +32,9 @@ type line struct {
 	// Indexed fields, without quotes; nil if absent.
 	requestID, tenant, subject, action, resource, context, result, code []byte
 
+	kind         []byte
+	out, latency uint64
+
 	hasChanges bool // or a commit index
 
 	seq    uint64
@@ -53,7 +56,7 @@ var bodyFields = []field{
 	{`,"request_id":`, false, func(c *cursor, l *line) { l.requestID = c.value() }},
 	{`,"tenant":`, false, func(c *cursor, l *line) { l.tenant = c.value() }},
 	{`,"subject":`, false, func(c *cursor, l *line) { l.subject = c.value() }},
-	{`,"kind":`, false, readString},
+	{`,"kind":`, false, func(c *cursor, l *line) { l.kind = c.value() }},
 	{`,"credential":`, false, func(c *cursor, _ *line) { c.valueUpTo(maxCredential) }},
 	{`,"source":`, false, readString},
 	{`,"workload":`, false, readString},
@@ -69,7 +72,7 @@ var bodyFields = []field{
 		}
 	}},
 	{`,"in":`, true, func(c *cursor, _ *line) { c.size() }},
-	{`,"out":`, true, func(c *cursor, _ *line) { c.size() }},
+	{`,"out":`, true, func(c *cursor, l *line) { l.out = c.size() }},
 	{`,"items":`, false, (*cursor).items},
 	{`,"result":`, true, (*cursor).result},
 	{`,"code":`, false, func(c *cursor, l *line) { l.code = c.value() }},
@@ -77,7 +80,7 @@ var bodyFields = []field{
 	{`,"policies":`, false, func(c *cursor, _ *line) { c.valueUpTo(maxPolicies) }},
 	{`,"commit_index":`, false, (*cursor).commitIndex},
 	{`,"changes":`, false, (*cursor).changes},
-	{`,"latency_us":`, true, func(c *cursor, _ *line) { c.number() }},
+	{`,"latency_us":`, true, func(c *cursor, l *line) { l.latency = c.number() }},
 }
 
 func readString(c *cursor, _ *line) { c.value() }

@@ -18,7 +18,7 @@ import (
 func (a *app) auditCommand() *cobra.Command {
 	return groupCommand("audit", "Search, export and verify the audit log", []*cobra.Command{
 		a.auditSearchCommand(), a.auditExportCommand(), a.auditReportCommand(), a.auditVerifyCommand(), a.auditProofCommand(), a.auditPolicyCommand(), a.auditUsageCommand(),
-		a.auditHoldCommand(), a.auditWatchCommand(),
+		a.auditReadsCommand(), a.auditHoldCommand(), a.auditWatchCommand(),
 	})
 }
 

@@ -71,7 +71,8 @@ func exitCode(err error) int {
 		return exitUsage
 	case errors.Is(err, errFIPSBlocked), errors.Is(err, errHeldBack):
 		return exitConflict
-	case errors.Is(err, errFIPSIncomplete), errors.Is(err, errIncomplete), errors.Is(err, errMigrationIncomplete):
+	case errors.Is(err, errFIPSIncomplete), errors.Is(err, errIncomplete), errors.Is(err, errMigrationIncomplete),
+		errors.Is(err, errRowsUnknown):
 		return exitIncomplete
 	case errors.Is(err, client.ErrCut):
 		return exitError

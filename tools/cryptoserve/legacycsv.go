@@ -15,12 +15,7 @@ import (
 // tools write: commas, semicolons or tabs, any line ending, empty rows, and spaces around values.
 func csvRows(text io.Reader) iter.Seq2[map[string]string, error] {
 	return func(yield func(map[string]string, error) bool) {
-		in := bufio.NewReader(&newlineReader{text: text})
-		lines := csv.NewReader(in)
-		lines.Comma = csvSeparator(in)
-		lines.FieldsPerRecord = -1
-		lines.TrimLeadingSpace = lines.Comma != '\t' // it would also drop the tab after an empty value
-
+		lines := newCSVReader(text)
 		columns, err := nextCSVRecord(lines)
 		for err == nil {
 			var values map[string]string
@@ -33,6 +28,16 @@ func csvRows(text io.Reader) iter.Seq2[map[string]string, error] {
 			yield(nil, err)
 		}
 	}
+}
+
+// newCSVReader returns a reader for commas, semicolons or tabs, and any line ending.
+func newCSVReader(text io.Reader) *csv.Reader {
+	in := bufio.NewReader(&newlineReader{text: text})
+	lines := csv.NewReader(in)
+	lines.Comma = csvSeparator(in)
+	lines.FieldsPerRecord = -1
+	lines.TrimLeadingSpace = lines.Comma != '\t' // it would also drop the tab after an empty value
+	return lines
 }
 
 // csvSeparator returns the most frequent separator of the first line that is not blank, without consuming it.

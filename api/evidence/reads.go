@@ -1,0 +1,198 @@
+package evidence
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"cryptoserve/engine/audit"
+)
+
+// ReadsQuery asks which rows of a table a subject read.
+type ReadsQuery struct {
+	// Policy lists the trusted signing keys. It is required, because the export's own policy proves nothing.
+	Policy  []byte
+	Context string
+	Subject string // ID or name of an application or user
+	Period  Period // both ends are required
+}
+
+// RowStatus is the answer for one row.
+type RowStatus string
+
+// RowStatus values. Only RowNotRead needs complete evidence.
+const (
+	RowRead    RowStatus = "read"
+	RowNotRead RowStatus = "not read"
+	RowUnknown RowStatus = "unknown"
+)
+
+// RowResult is the answer for one row.
+type RowResult struct {
+	ID        string    `json:"id"`
+	Status    RowStatus `json:"status"`
+	FirstRead time.Time `json:"first_read,omitzero"`
+	LastRead  time.Time `json:"last_read,omitzero"`
+	Reason    Reason    `json:"reason,omitempty"` // why the status is RowUnknown
+}
+
+// Reads is the result of FindReads.
+type Reads struct {
+	Summary ReadsSummary
+
+	table   *Ciphertexts
+	results []rowResult
+}
+
+// rowResult is a compact RowResult.
+type rowResult struct {
+	times  readTimes
+	reason Reason
+}
+
+func (r rowResult) status() RowStatus {
+	switch {
+	case r.times.found:
+		return RowRead
+	case r.reason != "":
+		return RowUnknown
+	default:
+		return RowNotRead
+	}
+}
+
+// Rows yields each row once, in the order in which the table first lists it.
+func (r *Reads) Rows() iter.Seq[RowResult] {
+	return func(yield func(RowResult) bool) {
+		for i, result := range r.results {
+			row := RowResult{ID: r.table.ids[i], Status: result.status()}
+			if row.Status == RowRead {
+				row.FirstRead = time.Unix(0, result.times.first).UTC()
+				row.LastRead = time.Unix(0, result.times.last).UTC()
+			} else {
+				row.Reason = result.reason
+			}
+
+			if !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+// TamperedError reports that evidence contradicts its own hashes or signatures.
+type TamperedError struct{ Finding Finding }
+
+func (e *TamperedError) Error() string {
+	return "the evidence was tampered with: " + oneLine(e.Finding.String()) + "; use another copy, or export the period again"
+}
+
+var errReadsQuery = errors.New("a trust policy, a context, a subject and a period with both ends are required")
+
+// FindReads verifies an export or evidence pack, and reports which rows of a table the subject read.
+//
+// RowNotRead is a proof by accounting: the evidence is complete, and each of the subject's reads in the context and
+// period matches a value of the table. Memory use is about 4 bytes per rewrap beside the table. For large evidence,
+// FindReads keeps fingerprints in a temporary file.
+func FindReads(dir string, q ReadsQuery, table *Ciphertexts) (*Reads, error) {
+	if q.Policy == nil || q.Context == "" || q.Subject == "" || q.Period.From.IsZero() || !q.Period.From.Before(q.Period.To) {
+		return nil, errReadsQuery
+	}
+
+	// Reads are collected during verification, so the subject's ID and tenant must be guessed first. If the verified
+	// evidence identifies another subject, the second pass has the right one.
+	guess := guessSubject(dir, q.Subject)
+	for range 2 {
+		reads, actual, err := findReadsOf(dir, &q, table, guess)
+		if reads != nil || err != nil {
+			return reads, err
+		}
+		guess = actual
+	}
+	return nil, fmt.Errorf("%s changed while it was read; try again", dir)
+}
+
+// findReadsOf makes one pass over the evidence. If the query's subject is not the guessed one, it returns only the former.
+func findReadsOf(dir string, q *ReadsQuery, table *Ciphertexts, guess subject) (_ *Reads, actual subject, err error) {
+	scan := newReadScan(q, guess)
+	defer func() { err = errors.Join(err, scan.links.close()) }()
+
+	report, err := Verify(dir, Check{Policy: q.Policy, observer: scan})
+	switch {
+	case err != nil:
+		return nil, actual, err
+	case report.Verdict == Tampered:
+		return nil, actual, &TamperedError{report.Findings[0]}
+	case !report.Manifest.Complete:
+		return nil, actual, errors.New("the export was interrupted; rerun the export command to resume")
+	}
+
+	if err := scan.known.addPack(dir, report); err != nil {
+		return nil, actual, err
+	}
+	if actual, err = scan.known.subject(q.Period); err != nil || actual != scan.subject {
+		return nil, actual, err
+	}
+	if !scan.known.hasContext {
+		return nil, actual, fmt.Errorf("the evidence has no context %q in the subject's tenant; check the name, or use "+
+			"an evidence pack from 'cryptoserve audit report'", q.Context)
+	}
+
+	matches, err := scan.links.match(table.values, scan.counts)
+	if err != nil {
+		return nil, actual, err
+	}
+
+	return judge(scan, report, table, matches), actual, nil
+}
+
+// judge decides the status of every row.
+func judge(scan *readScan, report *Report, table *Ciphertexts, matches *matches) *Reads {
+	reads := &Reads{Summary: summarize(scan, report, matches), table: table, results: make([]rowResult, len(table.ids))}
+	summary := &reads.Summary
+
+	// A value without a header could be another context's, so the other contexts must be accounted for too.
+	othersAccounted := matches.unmatchedElsewhere == 0 && !scan.keyElsewhere
+	assumesOrigin := false
+	reasons := make([]Reason, len(table.origins))
+	for i, o := range table.origins {
+		reasons[i] = scan.known.whyForeign(o, othersAccounted)
+		assumesOrigin = assumesOrigin || reasons[i] == "" && o.keyID == ""
+	}
+	if assumesOrigin {
+		summary.Limits = append(summary.Limits, limitHeaderless)
+	}
+
+	for i, v := range table.values {
+		result := &reads.results[v.row]
+		result.times.merge(matches.times[i])
+		if result.reason == "" {
+			result.reason = reasons[v.origin]
+		}
+	}
+
+	for i := range reads.results {
+		result := &reads.results[i]
+		switch state := table.states[i]; {
+		case state&rowUnparsable != 0:
+			result.reason = ReasonUnparsable
+		case state&rowHasValue == 0:
+			result.reason = ReasonNoValue
+		case result.reason == "" && len(summary.Unproven) > 0:
+			result.reason = ReasonUnproven
+		}
+		summary.count(*result)
+	}
+
+	return reads
+}
+
+// logObserver sees each record that verification has accepted so far. Its conclusions hold only if the verdict is not
+// Tampered, because a signature is checked after the records that it covers.
+type logObserver interface {
+	// begin precedes all logs. The attestation is nil if the export has none.
+	begin(*audit.Attestation)
+	record(line *audit.Line, text []byte) error
+	endLog()
+}

@@ -1,0 +1,160 @@
+package evidence
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Reason says why a row's status is unknown.
+type Reason string
+
+// Reason values.
+const (
+	ReasonUnproven     Reason = "unproven"
+	ReasonUnparsable   Reason = "unparsable"
+	ReasonNoValue      Reason = "no-value"
+	ReasonOtherContext Reason = "other-context"
+	ReasonUnknownKey   Reason = "unknown-key"
+	ReasonHeaderless   Reason = "headerless"
+)
+
+var reasonTexts = map[Reason]string{
+	ReasonUnproven:     "no read matches the row, but the evidence cannot rule one out; see below",
+	ReasonUnparsable:   "a value is not a ciphertext in a known form; export binary columns as hex or base64",
+	ReasonNoValue:      "the row has only empty or NULL values; add its earlier values from a backup",
+	ReasonOtherContext: "a value belongs to another context; run the command for that context",
+	ReasonUnknownKey: "the evidence does not know a value's key version, which may be another cluster's; use an " +
+		"evidence pack from 'cryptoserve audit report', which lists all versions, or that cluster's evidence",
+	ReasonHeaderless: "a value does not name its context, and the subject has unmatched reads or a key in another " +
+		"context; add the values of the other contexts",
+}
+
+// readLimits is what no audit log can show.
+var readLimits = []string{
+	"decryption with keys that exist elsewhere, such as imported keys",
+	"keys that were obtained, and streams that were started, before the evidence begins",
+	"reads from a restored copy of the cluster",
+	"guesses that were confirmed through blind indexes or convergent encryption",
+	"plaintext that was copied, whether to another row, a cache or a log, or by another subject",
+}
+
+const limitHeaderless = "whether values without a header, such as vault:v1:..., are this cluster's"
+
+// ReadsSummary states what FindReads found, and what it could not prove.
+type ReadsSummary struct {
+	Subject string `json:"subject"` // ID
+	Tenant  string `json:"tenant"`
+	Context string `json:"context"`
+	Period  Period `json:"period"`
+	// Evidence is the verdict of verification: Verified or Incomplete.
+	Evidence Verdict `json:"evidence"`
+
+	// Reads counts the subject's reads in the context and period, and Unmatched those that match no value of the table.
+	Reads     uint64 `json:"reads"`
+	Unmatched uint64 `json:"unmatched_reads"`
+
+	Rows           int            `json:"rows"`
+	Read           int            `json:"read"`
+	NotRead        int            `json:"not_read"`
+	Unknown        int            `json:"unknown"`
+	UnknownReasons map[Reason]int `json:"unknown_reasons"` // number of rows by reason
+
+	// Unproven lists why no row can be proven not read.
+	Unproven []string `json:"unproven"`
+	// Limits lists what no audit log can show.
+	Limits []string `json:"limits"`
+}
+
+func summarize(scan *readScan, report *Report, m *matches) ReadsSummary {
+	s := ReadsSummary{
+		Subject: scan.subject.id, Tenant: scan.subject.tenant, Context: scan.query.Context, Period: scan.query.Period,
+		Evidence: report.Verdict, Reads: m.reads, Unmatched: m.unmatched,
+		UnknownReasons: map[Reason]int{}, Unproven: []string{}, Limits: slices.Clone(readLimits),
+	}
+	s.checkEvidence(scan, report)
+
+	if scan.keyRecord != "" {
+		s.addUnproven("the subject obtained a key of this context (%s), and no log shows what it decrypted with that key",
+			scan.keyRecord)
+	}
+	if m.unmatched > 0 {
+		s.addUnproven("%d of the subject's reads match no supplied ciphertext; add the context's other columns and "+
+			"tables, and earlier values from backups, and use evidence that includes every later rewrap", m.unmatched)
+	}
+	return s
+}
+
+// checkEvidence notes each way in which the evidence could lack one of the subject's reads.
+func (s *ReadsSummary) checkEvidence(scan *readScan, report *Report) {
+	for _, text := range report.Unproven {
+		s.addUnproven("the evidence is incomplete: %s", oneLine(text))
+	}
+
+	// A marker of relaxed audit can be anywhere in the second of a lost record.
+	needed := scan.seconds
+	if covered := report.Covered; covered == nil {
+		s.addUnproven("the evidence covers no period for all nodes")
+	} else if needed.From.Before(covered.From) || needed.To.After(covered.To) {
+		s.addUnproven("the evidence covers the time %s, but not all of the time %s; export a longer period",
+			describePeriod(covered.From, covered.To, ""), describePeriod(needed.From, needed.To, ""))
+	}
+
+	switch a := scan.attestation; {
+	case a == nil:
+		s.addUnproven("the evidence has no attestation of its scope; export the period again")
+	case a.Scope.Tenant != s.Tenant:
+		s.addUnproven("the evidence was not exported for the subject's tenant, %s; export it as a user of that tenant", s.Tenant)
+	case a.FingerprintsSince == nil:
+		s.addUnproven("the cluster did not record fingerprints yet; it starts when its upgrade is finalized")
+	case needed.From.Before(*a.FingerprintsSince):
+		s.addUnproven("the cluster has recorded fingerprints only since %s; choose a later start",
+			formatTime(*a.FingerprintsSince))
+	}
+
+	for _, marker := range scan.relaxed {
+		s.addUnproven("%s used relaxed audit at %s, so a crash could have lost records", marker.node, formatTime(marker.at))
+	}
+}
+
+func (s *ReadsSummary) addUnproven(format string, args ...any) {
+	s.Unproven = append(s.Unproven, fmt.Sprintf(format, args...))
+}
+
+func (s *ReadsSummary) count(row rowResult) {
+	s.Rows++
+	switch row.status() {
+	case RowRead:
+		s.Read++
+	case RowNotRead:
+		s.NotRead++
+	case RowUnknown:
+		s.Unknown++
+		s.UnknownReasons[row.reason]++
+	}
+}
+
+// String returns the summary as multiline text.
+func (s *ReadsSummary) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "subject:   %s of tenant %s\n", s.Subject, s.Tenant)
+	fmt.Fprintf(&b, "context:   %s\n", s.Context)
+	fmt.Fprintf(&b, "period:    %s\n", describePeriod(s.Period.From, s.Period.To, ""))
+	fmt.Fprintf(&b, "evidence:  %s\n", s.Evidence)
+	fmt.Fprintf(&b, "reads:     %d, of which %d unmatched\n", s.Reads, s.Unmatched)
+	fmt.Fprintf(&b, "rows:      %d read, %d not read, %d unknown\n", s.Read, s.NotRead, s.Unknown)
+
+	for _, reason := range slices.Sorted(maps.Keys(s.UnknownReasons)) {
+		fmt.Fprintf(&b, "  %d %s: %s\n", s.UnknownReasons[reason], reason, reasonTexts[reason])
+	}
+	for _, text := range s.Unproven {
+		fmt.Fprintf(&b, "not proven: %s\n", text)
+	}
+
+	b.WriteString("\"not read\" holds for the supplied values. No audit log can show:\n")
+	for _, text := range s.Limits {
+		fmt.Fprintf(&b, "  - %s\n", text)
+	}
+	return b.String()
+}

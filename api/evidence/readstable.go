@@ -1,0 +1,90 @@
+package evidence
+
+import (
+	"strings"
+
+	"cryptoserve/api/cipherform"
+	"cryptoserve/engine/audit"
+)
+
+// Ciphertexts holds the fingerprints of a table's ciphertexts, by row. The zero value is an empty table.
+type Ciphertexts struct {
+	ids    []string
+	states []rowState
+	rows   map[string]uint32 // index by ID
+
+	values   []tableValue
+	origins  []origin
+	byOrigin map[origin]uint32 // index in origins
+}
+
+type rowState uint8
+
+const (
+	rowHasValue rowState = 1 << iota
+	rowUnparsable
+)
+
+type tableValue struct {
+	fingerprint audit.Fingerprint
+	row, origin uint32
+}
+
+// origin is what a ciphertext states about its key. Both names are empty if it has no header.
+type origin struct {
+	context, keyID string
+	vault          bool
+}
+
+// Add adds a ciphertext in any stored form to a row. A row can have any number of them. An empty value stands for NULL,
+// and only makes the row known.
+func (t *Ciphertexts) Add(id string, value []byte) {
+	row := t.row(id)
+	if len(value) == 0 {
+		return
+	}
+
+	identity, err := cipherform.Fingerprint(value)
+	if err != nil {
+		t.states[row] |= rowUnparsable
+		return
+	}
+
+	of := origin{context: identity.Context, keyID: identity.KeyID, vault: identity.VaultVersion > 0}
+	index, known := t.byOrigin[of]
+	if !known {
+		index = uint32(len(t.origins)) // #nosec G115 -- memory runs out first
+		t.origins = append(t.origins, of)
+		t.byOrigin[of] = index
+	}
+
+	t.states[row] |= rowHasValue
+	t.values = append(t.values, tableValue{identity.Fingerprint, row, index})
+}
+
+// Has reports whether the table has a row with the given ID.
+func (t *Ciphertexts) Has(id string) bool {
+	_, found := t.rows[id]
+	return found
+}
+
+// Len returns the number of rows.
+func (t *Ciphertexts) Len() int { return len(t.ids) }
+
+// row returns the index of a row, which it adds if necessary.
+func (t *Ciphertexts) row(id string) uint32 {
+	if row, found := t.rows[id]; found {
+		return row
+	}
+	if t.rows == nil {
+		t.rows = map[string]uint32{}
+		t.byOrigin = map[origin]uint32{}
+	}
+
+	id = strings.Clone(id)    // it may be part of a long line
+	row := uint32(len(t.ids)) // #nosec G115 -- memory runs out first
+	t.rows[id] = row
+	t.ids = append(t.ids, id)
+	t.states = append(t.states, 0)
+	return row
+}

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cryptoserve/api/client"
+	"cryptoserve/api/evidence"
+)
+
+var errRowsUnknown = errors.New("the status of some rows is unknown; see the summary")
+
+func (a *app) auditReadsCommand() *cobra.Command {
+	var query evidence.ReadsQuery
+	var policy, rows string
+	var period timeRange
+	cmd := &cobra.Command{
+		Use: "reads EVIDENCE", Short: "Prove which rows of a table an application or user read",
+		Long: `Verify an audit export or evidence pack offline, and match the subject's decryptions in one
+context and period to the ciphertexts of a table. Each row gets one status:
+
+  read      the subject decrypted one of its values, or a value that rewraps link to it
+  not read  the evidence is complete, and every read by the subject matches another row
+  unknown   neither is proven; the summary gives the reason and the fix
+
+--rows is a CSV file with a row ID and one or more ciphertexts per line, in any stored form
+or as hex. The header line is optional, and NULL values are skipped. List a row again for
+its values in other columns and in backups. Include every table that uses the context: a
+single unmatched read makes all rows unknown that were not read.
+
+The evidence must cover the period, and should continue until the table was exported, so
+that it has the later rewraps. Prefer a pack from 'cryptoserve audit report', which also
+lists the names of subjects and all key versions.
+
+The rows go to standard output as CSV. The summary goes to standard error, and names what
+no audit log can show. The exit code is:
+
+  0  every row is read or not read
+  1  an error, such as tampered evidence or an unknown context or subject
+  6  some rows are unknown`,
+		Example: `  cryptoserve audit reads q4 --policy audit.policy --context patients --subject billing \
+    --from 2026-12-01 --to 2026-12-24 --rows patients.csv > result.csv`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if query.Period.From, query.Period.To, err = period.read(cmd); err != nil {
+				return err
+			}
+			if query.Policy, err = readTrustPolicy(policy); err != nil {
+				return err
+			}
+
+			table, err := a.readCiphertextTable(cmd.Context(), rows)
+			if err != nil {
+				return err
+			}
+
+			reads, err := evidence.FindReads(args[0], query, table)
+			if err != nil {
+				return err
+			}
+			return a.printReads(reads)
+		},
+	}
+
+	f := cmd.Flags()
+	f.StringVar(&policy, "policy", "", "`file` with the trusted keys, from 'cryptoserve audit policy'")
+	f.StringVar(&query.Context, "context", "", "`name` of the context or transit key")
+	f.StringVar(&query.Subject, "subject", "", "ID or `name` of the application or user")
+	f.StringVar(&rows, "rows", "", "CSV `file` of row IDs and ciphertexts, or - for standard input")
+	period.flags(cmd)
+	markRequired(cmd, "policy", "context", "subject", "from", "to", "rows")
+	return cmd
+}
+
+func (a *app) printReads(reads *evidence.Reads) error {
+	write := writeReadsCSV
+	if a.output == outputJSON {
+		write = writeReadsJSON
+	}
+	if err := write(a.stdout, reads); err != nil {
+		return fmt.Errorf("write the result: %w", withoutPath(err))
+	}
+
+	if a.output != outputJSON {
+		for line := range strings.Lines(reads.Summary.String()) {
+			_, _ = fmt.Fprintln(a.stderr, stripControlChars(line)) // best effort
+		}
+	}
+
+	if reads.Summary.Unknown > 0 {
+		return errRowsUnknown
+	}
+	return nil
+}
+
+func writeReadsCSV(w io.Writer, reads *evidence.Reads) error {
+	text := func(at time.Time) string {
+		if at.IsZero() {
+			return ""
+		}
+		return at.Format(time.RFC3339Nano)
+	}
+
+	out := client.NewCSV(w)
+	out.Write("id", "status", "first_read", "last_read", "reason")
+	for row := range reads.Rows() {
+		out.Write(row.ID, string(row.Status), text(row.FirstRead), text(row.LastRead), string(row.Reason))
+	}
+	return out.Flush()
+}
+
+// writeReadsJSON writes one object. It encodes the rows one by one, because there can be millions.
+func writeReadsJSON(w io.Writer, reads *evidence.Reads) error {
+	summary, err := json.MarshalIndent(&reads.Summary, "  ", "  ")
+	if err != nil {
+		return err
+	}
+
+	out := bufio.NewWriter(w)
+	_, _ = fmt.Fprintf(out, "{\n  \"summary\": %s,\n  \"rows\": [", summary) // Flush reports write errors
+
+	separator := ""
+	for row := range reads.Rows() {
+		text, err := json.Marshal(row)
+		if err != nil {
+			return err
+		}
+		_, _ = fmt.Fprintf(out, "%s\n    %s", separator, text)
+		separator = ","
+	}
+
+	_, _ = out.WriteString("\n  ]\n}\n")
+	return out.Flush()
+}
