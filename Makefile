@@ -399,7 +399,7 @@ bench-columns: deps build bin/columnreader ## Benchmark encrypted columns on Pos
 
 bench-python: deps build ## Compare the Python SDK's CPU time with hvac's, and count its connections after cancellations and node pauses
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,hvac:python3-hvac,urllib3:python3-urllib3}
-	PYTHONPATH=api/python/src /usr/bin/python3 -B api/python/tests/bench_client.py bin/cryptoserved
+	PYTHONPATH=api/python/src:api/python /usr/bin/python3 -B -m tests.bench_client bin/cryptoserved
 
 bench-hsm: deps ## Measure startup, TLS handshakes and signing with an HSM that takes 20 ms per call
 	tools/dev/benchmarks.sh hsm

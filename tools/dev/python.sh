@@ -20,7 +20,7 @@ tools/package/deps.sh black flake8 mypy py.test-3:python3-pytest "$python:python
 # Only a full run rewrites columns in PostgreSQL and MariaDB; see tests/databases.py.
 if [ -z "${TEST_QUICK:-}" ]; then
 	export TEST_SERVERS=$PWD/.cache/servers
-	tools/dev/unpack.sh "$TEST_SERVERS" mariadb-server-core
+	tools/dev/unpack.sh "$TEST_SERVERS" mariadb-server-core mariadb-client-core
 fi
 
 cd api/python

@@ -1,4 +1,4 @@
-"""Measures the clients against real nodes: bench_client.py CRYPTOSERVED, or make bench-python.
+"""Measures the clients against real nodes: python -m tests.bench_client CRYPTOSERVED, or make bench-python.
 
 It compares the CPU time of a blocking call with hvac's, and counts connections after cancellations and node pauses.
 """
@@ -8,20 +8,19 @@ import base64
 import os
 import random
 import signal
-import socket
 import statistics
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Any, Callable, Dict, List
+from typing import Any, Callable, List
 
 import hvac
 
-from cryptoserve_appliance import AsyncCryptoServe, Client, CryptoServe, CryptoServeError, calls
+from cryptoserve_appliance import AsyncCryptoServe, CryptoServe, CryptoServeError
+
+from .cluster import Cluster
 
 ROUNDS = 15
 CALLS = 200  # per round
@@ -33,35 +32,8 @@ MESSAGE = bytes(32)
 CONTEXT = "user-pii"
 
 
-class Cluster:
-    """Development nodes, which stop when the stack closes."""
-
-    def __init__(self, stack: ExitStack, program: str) -> None:
-        self._stack = stack
-        self._program = program
-        self._root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.dir = self._root / "node-0"
-        self.nodes: Dict[str, Any] = {}  # processes, by URL
-
-        first = self._start("--vault")
-        self.nodes[_read(first, "ready")] = first
-
-    def _start(self, *flags: str) -> Any:
-        name = f"node-{len(self.nodes)}"
-        command = [self._program, "dev", "--dir", str(self._root / name), "--name", name, "--log-level", "error"]
-        command += ["--listen", _free_address(), "--cluster", _free_address(), *flags]
-        process = self._stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
-        self._stack.callback(process.kill)
-        return process
-
-    def grow(self) -> None:
-        """Adds a node."""
-        token = (self.dir / "owner.token").read_text().strip()
-        with Client(list(self.nodes), token, ca=str(self.dir / "ca.pem")) as owner:
-            process = self._start("--join", owner.send(calls.invite_member({}))["code"])
-            join = _read(process, "join")
-            owner.send(calls.approve_join(join, {"fingerprint": _read(process, "fingerprint")}))
-        self.nodes[_read(process, "ready")] = process
+class PausingCluster(Cluster):
+    """A cluster that can suspend the node that a client uses."""
 
     def client(self, kind: Any) -> Any:
         """Returns a client that sends every call to a node."""
@@ -84,15 +56,6 @@ class Cluster:
         return thread
 
 
-def _free_address() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return f"127.0.0.1:{listener.getsockname()[1]}"
-
-
-def _read(process: Any, word: str) -> str:
-    return next(str(line).partition(" ")[2].strip() for line in process.stdout if line.startswith(word + " "))
-
-
 def sockets() -> int:
     """Counts this process's sockets."""
     count = 0
@@ -111,7 +74,7 @@ def cpu_time(call: Callable[[], object]) -> float:
     return (time.process_time() - began) / CALLS * 1e6
 
 
-def compare_with_hvac(cluster: Cluster) -> None:
+def compare_with_hvac(cluster: PausingCluster) -> None:
     """Prints the medians of interleaved rounds."""
     token = (cluster.dir / "vault.token").read_text().strip()
     vault = hvac.Client(next(iter(cluster.nodes)), token, verify=str(cluster.dir / "ca.pem"))
@@ -136,7 +99,7 @@ class Interrupt(BaseException):
     """Stands for KeyboardInterrupt or a gevent timeout."""
 
 
-def interrupt_calls(cluster: Cluster) -> None:
+def interrupt_calls(cluster: PausingCluster) -> None:
     """Interrupts blocking calls at random moments."""
     armed = False
 
@@ -168,7 +131,7 @@ def interrupt_calls(cluster: Cluster) -> None:
         print(f"  blocking: {interrupted} calls interrupted, connections {before} before, {sockets() - others} after")
 
 
-async def cancel_calls(cluster: Cluster) -> None:
+async def cancel_calls(cluster: PausingCluster) -> None:
     """Cancels concurrent calls at random moments."""
     others = sockets()
     async with cluster.client(AsyncCryptoServe) as crypto:
@@ -189,7 +152,7 @@ async def cancel_calls(cluster: Cluster) -> None:
 
 def main() -> None:
     with ExitStack() as stack:
-        cluster = Cluster(stack, sys.argv[1])
+        cluster = PausingCluster(stack, sys.argv[1])
         for size in (1, 3):
             while len(cluster.nodes) < size:
                 cluster.grow()
