@@ -1648,6 +1648,8 @@ paths:
         - { name: after, in: query, description: "Pagination cursor, from `next` in the previous response.", schema: { type: string } }
         - { name: object, in: query, description: "An existing object: context:NAME, key:NAME, secret:STORE/PATH or kmip:ID. Selects its records under its former name too, but not those of other objects that had its name. Cannot be combined with context or key_id.", schema: { type: string } }
         - { name: group_by, in: query, description: "Returns `groups` and `hours` instead of records. The value subject groups requests by subject, action and outcome; resource also by resource, context and client. The limit then applies to the groups of each node. Each node stops after about 100 MB of records.", schema: { type: string } }
+        - { name: fingerprint, in: query, description: "Selects the reads and rewraps of one ciphertext, also as a batch item. The 16 hex digits are the last eight bytes of the binary ciphertext, or of a stream's key commitment. A rewrapped copy has another fingerprint, so an empty result does not prove that a value was not read.", schema: { type: string } }
+        - { name: label, in: query, description: "Selects the records whose request ID is this label, a dot and a suffix without dots. Callers choose their labels, which are not verified.", schema: { type: string } }
       responses:
         "200":
           description: The matching records.
@@ -1661,6 +1663,7 @@ paths:
         "400": { $ref: "#/components/responses/Malformed" }
         "401": { $ref: "#/components/responses/Unauthenticated" }
         "403": { $ref: "#/components/responses/Forbidden" }
+        "409": { $ref: "#/components/responses/Conflict" }
         "429": { $ref: "#/components/responses/TooManyRequests" }
         "431": { $ref: "#/components/responses/HeadersTooLarge" }
         "500": { $ref: "#/components/responses/Internal" }
@@ -11681,7 +11684,7 @@ components:
         last: { type: integer, description: The sequence number of the last record. }
     AuditRecord:
       type: object
-      description: An audit record as stored in the log. Empty members are omitted.
+      description: An audit record as stored in the log, except that fingerprints have their own members. Empty members are omitted.
       additionalProperties: false
       required: [v, seq, synced, prev, time, node, in, out, result, latency_us, hash]
       properties:
@@ -11730,6 +11733,14 @@ components:
           items: { $ref: "#/components/schemas/AuditChange" }
         latency_us: { type: integer }
         hash: { type: string }
+        fingerprints:
+          type: array
+          description: The fingerprint of the ciphertext whose plaintext the caller received, or a rewrap's old and new one.
+          items: { type: string }
+        item_fingerprints:
+          type: array
+          description: The fingerprints of each item of a batch, in the order of the items. Absent if no item has any.
+          items: { type: array, items: { type: string } }
     AuditChange:
       type: object
       description: One changed field of an object. An empty value means that the field was unset.

@@ -2,12 +2,14 @@ package engine_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/enginetest/testbed"
+	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/auditquery"
 	"cryptoserve/engine/service/backups"
@@ -18,9 +20,9 @@ import (
 )
 
 // searchableFixture returns a fixture whose searches read its own audit log.
-func searchableFixture(t *testing.T) *testbed.Fixture {
+func searchableFixture(t *testing.T, options ...testbed.Option) *testbed.Fixture {
 	logs := &fakeAuditLogs{}
-	w := testbed.New(t, logs.use)
+	w := testbed.New(t, append(options, logs.use)...)
 	logs.search = func(ctx context.Context, q *audit.Query) []auditquery.NodeResult {
 		found, err := w.Audit.Search(context.WithoutCancel(ctx), *q)
 		if err != nil {
@@ -99,6 +101,8 @@ func TestSearchRejectsFiltersThatCannotMatch(t *testing.T) {
 		{"key_id", auditquery.SearchRequest{Query: audit.Query{KeyID: "key_theirs_0123456789abcdef"}}},
 		{"action", auditquery.SearchRequest{Query: audit.Query{Action: "decrypt"}}},
 		{"action", auditquery.SearchRequest{Query: audit.Query{Action: "crypto.decrypt"}, Changes: true}},
+		{"fingerprint", auditquery.SearchRequest{Query: audit.Query{Fingerprint: "deadbeef"}}},
+		{"label", auditquery.SearchRequest{Query: audit.Query{Label: "ann@example.org"}}},
 		{"result", auditquery.SearchRequest{Query: audit.Query{Result: "refused"}}},
 		{"code", auditquery.SearchRequest{Query: audit.Query{Code: "403"}}},
 		{"code", auditquery.SearchRequest{Query: audit.Query{Code: "forbidden", Result: "started"}}},
@@ -106,6 +110,34 @@ func TestSearchRejectsFiltersThatCannotMatch(t *testing.T) {
 	} {
 		_, err := w.Engine.Audit.SearchAudit(t.Context(), auditor, &c.req)
 		testbed.WantBadField(t, err, c.field)
+	}
+}
+
+func TestSearchRecordsOnlyAValidFingerprint(t *testing.T) {
+	t.Parallel()
+	w := searchableFixture(t)
+	auditor := w.UserNamed("ann", entity.Auditor)
+
+	for entered, want := range map[string]string{"9F86D081884C7D65": "fingerprint=9f86d081884c7d65", "a diagnosis": ""} {
+		_, _ = w.Engine.Audit.SearchAudit(t.Context(), auditor, &auditquery.SearchRequest{Query: audit.Query{Fingerprint: entered}})
+		found, err := w.Audit.Search(t.Context(), audit.Query{Action: "audit.search", Limit: 1})
+		if err != nil || found.Records[0].Resource != want {
+			t.Errorf("%q was recorded as %+v, %v", entered, found.Records, err)
+		}
+	}
+}
+
+// An older peer would ignore these filters and return all its records.
+func TestSearchByFingerprintOrLabelNeedsVersion9(t *testing.T) {
+	t.Parallel()
+	w := searchableFixture(t, testbed.AtProtocol(8))
+	auditor := w.UserNamed("ann", entity.Auditor)
+
+	for _, q := range []audit.Query{{Fingerprint: "9f86d081884c7d65"}, {Label: "ann"}} {
+		_, err := w.Engine.Audit.SearchAudit(t.Context(), auditor, &auditquery.SearchRequest{Query: q})
+		if !errors.Is(err, fault.Conflict) {
+			t.Errorf("%+v: got %v, want a conflict", q, err)
+		}
 	}
 }
 

@@ -21,7 +21,7 @@ func (c *Client) SearchAudit(ctx context.Context, q wire.AuditQuery) (wire.Audit
 	for _, part := range [][2]string{
 		{"from", q.From}, {"to", q.To}, {"request_id", q.RequestID}, {"receipt", q.Receipt}, {"subject", q.Subject}, {"action", q.Action},
 		{"context", q.Context}, {"key_id", q.KeyID}, {"result", q.Result}, {"code", q.Code}, {"after", q.After}, {"category", q.Category},
-		{"object", q.Object}, {"group_by", q.GroupBy},
+		{"object", q.Object}, {"group_by", q.GroupBy}, {"fingerprint", q.Fingerprint}, {"label", q.Label},
 	} {
 		if part[1] != "" {
 			values.Set(part[0], part[1])

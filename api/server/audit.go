@@ -66,7 +66,38 @@ func wireAuditRecord(e *audit.Entry) wire.AuditRecord {
 	for _, c := range e.Changes {
 		r.Changes = append(r.Changes, wire.AuditChange(c))
 	}
+	separateFingerprints(&r)
 	return r
+}
+
+// separateFingerprints moves the fingerprints that the log stores as causes to their own fields.
+func separateFingerprints(r *wire.AuditRecord) {
+	own := audit.FingerprintsOf([]byte(r.Cause))
+	if r.Fingerprints = own.Strings(); r.Fingerprints != nil {
+		r.Cause = ""
+	}
+
+	const code, cause, keyID = 2, 3, 4 // positions in an item
+	for i, item := range r.Items {
+		if len(item) <= cause {
+			continue
+		}
+		text, _ := item[cause].(string)
+		stored := audit.FingerprintsOf([]byte(text))
+		if len(stored.List()) == 0 {
+			continue
+		}
+
+		if r.ItemFingerprints == nil {
+			r.ItemFingerprints = slices.Repeat([][]string{{}}, len(r.Items))
+		}
+		r.ItemFingerprints[i] = stored.Strings()
+
+		item[cause] = ""
+		if len(item) <= keyID { // trailing empty strings are omitted, and an item with fingerprints has no code
+			r.Items[i] = item[:code]
+		}
+	}
 }
 
 func wireMissingLogs(parts []auditquery.NodeResult) []wire.AuditMissing {
@@ -128,6 +159,7 @@ func parseAuditSearch(raw string) (*auditquery.SearchRequest, error) {
 			"receipt": &w.Receipt, "request_id": &w.RequestID, "subject": &w.Subject, "action": &w.Action,
 			"context": &w.Context, "key_id": &w.KeyID, "result": &w.Result, "code": &w.Code, "after": &w.After,
 			"category": &w.Category, "object": &w.Object, "group_by": &w.GroupBy,
+			"fingerprint": &w.Fingerprint, "label": &w.Label,
 		},
 		times: map[string]*time.Time{"from": &w.From, "to": &w.To},
 		flags: map[string]*bool{"changes": &w.Changes, "missed": &w.Missed, "exact_action": &w.ExactAction},

@@ -73,6 +73,9 @@ type AuditQuery struct {
 
 	Object  string // context:NAME, key:NAME, secret:STORE/PATH or kmip:ID; unlike Context and KeyID, follows the object
 	GroupBy string // subject or resource; the response has Groups and Hours instead of Records
+
+	Fingerprint string // 16 hex digits; selects the reads and rewraps of one ciphertext
+	Label       string // selects the request IDs LABEL.SUFFIX
 }
 
 // AuditUsageQuery selects usage totals.

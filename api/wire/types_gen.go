@@ -1606,7 +1606,7 @@ type AuditResponse struct {
 
 // AuditRecord is used in AuditResponse.Records.
 //
-// An audit record as stored in the log. Empty members are omitted.
+// An audit record as stored in the log, except that fingerprints have their own members. Empty members are omitted.
 type AuditRecord struct {
 	Version  int    `json:"v"`
 	Sequence uint64 `json:"seq"`
@@ -1649,6 +1649,10 @@ type AuditRecord struct {
 	Changes   []AuditChange `json:"changes,omitempty"`
 	LatencyUS int64         `json:"latency_us"`
 	Hash      string        `json:"hash"`
+	// The fingerprint of the ciphertext whose plaintext the caller received, or a rewrap's old and new one.
+	Fingerprints []string `json:"fingerprints,omitempty"`
+	// The fingerprints of each item of a batch, in the order of the items. Absent if no item has any.
+	ItemFingerprints [][]string `json:"item_fingerprints,omitempty"`
 }
 
 // AuditChange is used in AuditRecord.Changes.

@@ -31,12 +31,7 @@ func auditPage(v *request) (*page, error) {
 
 	found, rows, err := selection.searchPage(search, q)
 	if err != nil {
-		form := f.form(v)
-		if why := v.formAlert(err, slices.Concat(form.Fields, form.Advanced)...); why != nil && keepsForm(err) != 0 {
-			v.console.render(v, keepsForm(err), &page{Title: "Audit log", Alert: why, Sections: []section{{Form: form}}})
-			return nil, nil //nolint:nilnil // the response has been written
-		}
-		return nil, err
+		return f.reject(v, err)
 	}
 	names, err := v.subjectNames()
 	if err != nil {
@@ -53,7 +48,11 @@ func auditPage(v *request) (*page, error) {
 			result.State = "warn"
 			result.Note = "No outcome in this search"
 		}
-		t.Rows = append(t.Rows, append(row, result, text(r.Source)))
+		row = append(row, result, text(r.Source))
+		if f.Has("fingerprint") {
+			row = append(row, f.copiesCell(r))
+		}
+		t.Rows = append(t.Rows, row)
 	}
 	if found.Next != "" {
 		t.NextURL = f.with("ended", rows.open.encode()).url("after", found.Next)
@@ -63,6 +62,10 @@ func auditPage(v *request) (*page, error) {
 		t.Note = plural(rows.housekeeping, "housekeeping action") + " hidden, such as usage counts and your own reads."
 	}
 	results := section{Table: t, Alerts: incompleteAlerts(v, &found)}
+	if f.Has("fingerprint") {
+		t.Columns = append(t.Columns, "Rewrapped copy")
+		results.Alerts = append(results.Alerts, ciphertextSearchAlert)
+	}
 	if found.SearchedTo != "" {
 		results.Alerts = append(results.Alerts, alert{Level: "notice", Lines: []string{
 			"The search timed out after reaching records from " + timeCell(found.SearchedTo).Text + ". The next page continues the search.",
@@ -74,8 +77,24 @@ func auditPage(v *request) (*page, error) {
 	}, nil
 }
 
+// reject redisplays the filter form with the reason why a search failed, if the user can do something about it.
+func (f auditFilter) reject(v *request, err error) (*page, error) {
+	form := f.form(v)
+	why := v.formAlert(err, slices.Concat(form.Fields, form.Advanced)...)
+	if why == nil || keepsForm(err) == 0 {
+		return nil, err
+	}
+
+	v.console.render(v, keepsForm(err), &page{Title: "Audit log", Alert: why, Sections: []section{{Form: form}}})
+	return nil, nil //nolint:nilnil // the response has been written
+}
+
 // keepsForm returns the status of a failed search that the user can correct or retry with the same form, or else 0.
 func keepsForm(err error) int {
+	if _, invalid := errors.AsType[*fieldError](err); invalid {
+		return http.StatusBadRequest
+	}
+
 	apiErr, ok := errors.AsType[*client.Error](err)
 	if !ok || apiErr.Status == http.StatusForbidden {
 		return 0
@@ -244,8 +263,12 @@ func recordPage(v *request) (*page, error) {
 			facts = append(facts, fact{f.name, text(f.value)})
 		}
 	}
+	facts = append(facts, fingerprintFacts(r)...)
 	facts = append(facts, fact{"Bytes in", countCell(r.In)}, fact{"Bytes out", countCell(r.Out)}, fact{"Latency", text(groupDigits(strconv.FormatInt(r.LatencyUS, 10)) + " µs")}, fact{"Node", v.nodeLink(r.Node, r.Node)})
 	sections := []section{{Facts: facts}}
+	if len(r.ItemFingerprints) > 0 {
+		sections = append(sections, section{Title: "Fingerprints", Table: itemFingerprintTable(r)})
+	}
 	if len(r.Changes) > 0 {
 		t := &table{Columns: []string{"Object", "Field", "Old value", "New value"}}
 		for _, c := range r.Changes {

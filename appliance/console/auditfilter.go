@@ -46,6 +46,8 @@ var advancedAuditFields = []field{
 	{Name: "action", Label: "Action, such as key.rotate", Kind: textField},
 	{Name: "code", Label: "Error code", Kind: textField},
 	{Name: "request_id", Label: "Request ID", Kind: textField},
+	{Name: "label", Label: "Request label", Kind: textField},
+	{Name: "fingerprint", Label: "Ciphertext or its fingerprint", Kind: textField},
 	{Name: "receipt", Label: "Receipt", Kind: textField},
 	{Name: "exact_action", Label: "Exact action, without batches and streams", Kind: checkboxField},
 	{Name: "missed", Label: "Changes by others since my last session", Kind: checkboxField},
@@ -80,7 +82,7 @@ func (f auditFilter) query(now time.Time) wire.AuditQuery {
 		From: timeParameter(f.Get("from")), To: timeParameter(f.Get("to")), RequestID: f.Get("request_id"), Receipt: f.Get("receipt"),
 		Subject: f.Get("subject"), Action: f.Get("action"), Context: f.Get("context"),
 		KeyID: f.Get("key_id"), Result: f.Get("result"), Code: f.Get("code"), Category: f.Get("category"), Missed: f.Has("missed"),
-		ExactAction: f.Has("exact_action"), Object: f.Get("object"),
+		ExactAction: f.Has("exact_action"), Object: f.Get("object"), Fingerprint: f.Get("fingerprint"), Label: f.Get("label"),
 	}
 	if q.Category == changesCategory {
 		q.Category, q.Changes = "", true
@@ -119,16 +121,17 @@ func timeParameter(text string) string {
 	return text
 }
 
-// pairs reports whether the page shows one row per action. A search for starts, a request or a receipt shows every record.
+// pairs reports whether the page shows one row per action. A search for starts, a request, a receipt or a
+// ciphertext shows every record. A stream that failed has its fingerprint only in its start.
 func (f auditFilter) pairs() bool {
-	return f.Get("result") != resultStarted && !f.Has("request_id") && !f.Has("receipt")
+	return f.Get("result") != resultStarted && !f.Has("request_id") && !f.Has("receipt") && !f.Has("fingerprint")
 }
 
 // hidesHousekeeping reports whether the page omits housekeeping (see isHousekeeping). A search for a specific subject,
 // action or record never does.
 func (f auditFilter) hidesHousekeeping() bool {
 	return !slices.ContainsFunc([]string{
-		"reads", "subject", "action", "category", "request_id", "receipt", "missed",
+		"reads", "subject", "action", "category", "request_id", "receipt", "missed", "label",
 	}, f.Has)
 }
 
@@ -155,7 +158,7 @@ func (f auditFilter) form(v *request) *formSpec {
 	for _, r := range auditRanges {
 		ranges = append(ranges, choice{Value: r.value, Label: r.label, Selected: r.value == f.Get("range")})
 	}
-	form := &formSpec{Get: true, Button: "Apply filters", Fields: []field{
+	form := &formSpec{Get: true, Private: true, URL: pageURL("audit"), Button: "Apply filters", Fields: []field{
 		{Name: "range", Label: "Time range", Kind: selectField, Choices: ranges},
 		f.selector("category", "Category", auditCategories),
 		v.picker(field{Name: "subject", Label: "User or application", Value: f.Get("subject")}, pickSubject),

@@ -31,7 +31,12 @@ type formSpec struct {
 	Passkey   string
 	Secondary bool // style the submit button as secondary
 	Suggest   bool // offer a button that updates the suggestions of pickers without JavaScript
+	// Private makes a Get form post, because a field must stay out of URLs. Its handler redirects to the query.
+	Private bool
 }
+
+// Posts reports whether the form is submitted with POST.
+func (f *formSpec) Posts() bool { return !f.Get || f.Private }
 
 // CancelLabel returns the text of the button that leaves the form. It is "Back" if the submit button itself cancels
 // something, such as a key rotation.

@@ -54,6 +54,14 @@ func Rewrapped(old, rewrapped Fingerprint) Fingerprints {
 // List returns one fingerprint for a release of plaintext, and the old and the new one for a rewrap.
 func (f *Fingerprints) List() []Fingerprint { return f.list[:f.count] }
 
+// Strings is like List, but returns the text forms.
+func (f *Fingerprints) Strings() (texts []string) {
+	for _, one := range f.List() {
+		texts = append(texts, one.String())
+	}
+	return texts
+}
+
 // appendCause appends the cause that stores f, without quotes.
 func (f *Fingerprints) appendCause(b []byte) []byte {
 	separator := fingerprintPrefix

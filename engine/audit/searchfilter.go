@@ -37,6 +37,8 @@ func filtersOf(q *Query) (list []filter) {
 		}
 	}
 	add(q.RequestID, equals(inRequestID, "request_id"))
+	add(q.Fingerprint, fingerprintFilter)
+	add(q.Label, labelFilter)
 	context := q.Context
 	if q.Identity != nil {
 		list, context = append(list, q.Identity.filter()), ""
@@ -102,6 +104,42 @@ func keyFilter(quoted []byte, versions []string) filter {
 		f.terms = append(of.terms, term)
 	}
 	return f
+}
+
+// labelFilter selects the records whose request ID is a label, a dot and a suffix without dots.
+func labelFilter(quoted []byte) filter {
+	start := `,"request_id":"` + string(unquoted(quoted)) + "."
+	return filter{needle: []byte(start), test: func(line []byte) bool {
+		suffix := textAfter(line, start)
+		return len(suffix) > 0 && bytes.IndexByte(suffix, '.') < 0
+	}}
+}
+
+// fingerprintFilter selects the records in which the operation or a batch item has a fingerprint, on either side of a
+// rewrap. The same digits in a field that a caller chooses do not match.
+func fingerprintFilter(quoted []byte) filter {
+	wanted, err := ParseFingerprint(unquoted(quoted))
+	storesWanted := func(cause []byte) bool {
+		stored := FingerprintsOf(cause)
+		return err == nil && slices.Contains(stored.List(), wanted)
+	}
+
+	return filter{needle: unquoted(quoted), test: func(line []byte) bool {
+		return storesWanted(textAfter(line, `,"cause":"`)) || hasSuccessfulItem(line, storesWanted)
+	}}
+}
+
+// hasSuccessfulItem reports whether a line has a batch item without an error code whose cause is accepted.
+func hasSuccessfulItem(line []byte, accept func(cause []byte) bool) bool {
+	_, items, more := bytes.Cut(line, []byte(itemsStart))
+	for c := (cursor{b: items}); more && !c.stopped(); more = c.comma() {
+		start := c.i
+		code, _ := c.item(nil)
+		if len(code) == 0 && accept(textAfter(items[start:c.i], `,"","`)) {
+			return true
+		}
+	}
+	return false
 }
 
 // contextFilter selects the records of a context. Older releases recorded a new context only as the resource.

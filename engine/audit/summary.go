@@ -20,7 +20,8 @@ const (
 	maxShapes = 4096
 )
 
-// Summary counts the requests that match a query. It omits the records with the result "started".
+// Summary counts the requests that match a query. It omits the records with the result "started". A query
+// for a fingerprint counts a stream by either of its records, because a failed outcome has no fingerprint.
 type Summary struct {
 	Groups []*Group      `json:"groups"`
 	Hours  map[int64]int `json:"hours"` // by the start of the hour, in Unix milliseconds
@@ -50,10 +51,13 @@ type summarizer struct {
 	shape   []byte
 	rest    Group // stands for the groups beyond the limit
 	scanned int   // bytes
+
+	streams map[string]int // starts minus outcomes, by subject and request ID; see completesStream
 }
 
 func newSummarizer(q *Query) *summarizer {
 	m := &summarizer{groups: map[string]*Group{}, shapes: map[string]*Group{}, bounds: []time.Time{q.From, q.To}}
+	m.streams = map[string]int{}
 	if m.Hours = map[int64]int{}; q.Identity != nil {
 		for _, t := range q.Identity.Names {
 			m.bounds = append(m.bounds, t.From, t.To)
@@ -114,7 +118,7 @@ func splitLine(line []byte) (p lineParts, ok bool) {
 }
 
 // setShape stores in m.shape everything that decides whether a line without items matches, and its group. That leaves
-// out the request ID, so a summary cannot select one.
+// out the request ID and the fingerprints, which differ in every line.
 func (m *summarizer) setShape(p *lineParts) {
 	var period byte
 	for _, bound := range m.bounds {
@@ -124,8 +128,10 @@ func (m *summarizer) setShape(p *lineParts) {
 	}
 	before, after, _ := bytes.Cut(p.request, []byte(`,"source":"`))
 	source, rest, _ := bytes.Cut(after, []byte(`"`))
+	outcome, fingerprints, _ := bytes.Cut(p.decision, []byte(`,"cause":"`+fingerprintPrefix))
+	_, policies, _ := bytes.Cut(fingerprints, []byte(`"`))
 	m.shape = append(m.shape[:0], period)
-	for _, part := range [...][]byte{before, hostOf(source), rest, p.decision} {
+	for _, part := range [...][]byte{before, hostOf(source), rest, outcome, policies} {
 		m.shape = append(append(m.shape, part...), 0)
 	}
 }
@@ -140,7 +146,8 @@ func hostOf(address []byte) []byte {
 
 // cachedGroup is like groupOf, but reuses the result for an earlier line of the same shape.
 func (m *summarizer) cachedGroup(s *search, line []byte, p *lineParts) *Group {
-	if len(p.items) > 0 {
+	shapeDecides := len(p.items) == 0 && s.Fingerprint == "" && s.Label == ""
+	if !shapeDecides {
 		return m.groupOf(s, line, p.items)
 	}
 	m.setShape(p)
@@ -158,10 +165,14 @@ func (m *summarizer) cachedGroup(s *search, line []byte, p *lineParts) *Group {
 // groupOf returns the group of a line, or nil if the line does not count.
 func (m *summarizer) groupOf(s *search, line, items []byte) *Group {
 	result := textAfter(line, `,"result":"`)
-	if string(result) == Started.String() || !s.matches(line) {
+	started := string(result) == Started.String()
+	if started && s.Fingerprint == "" || !s.matches(line) {
 		return nil
 	}
-	succeeded := string(result) == Success.String() && !allItemsFailed(items)
+	if s.Fingerprint != "" && m.completesStream(line, started) {
+		return nil
+	}
+	succeeded := started || string(result) == Success.String() && !allItemsFailed(items)
 	fields := [][]byte{nil, textAfter(line, `,"subject":"`), actionOf(line)}
 	if succeeded {
 		fields[0] = result
@@ -182,6 +193,21 @@ func (m *summarizer) groupOf(s *search, line, items []byte) *Group {
 		m.Groups = append(m.Groups, m.groups[key])
 	}
 	return m.groups[key]
+}
+
+// completesStream reports whether a line is a record of a stream whose other record was counted. Either can come first.
+func (m *summarizer) completesStream(line []byte, started bool) bool {
+	if !bytes.HasSuffix(actionOf(line), []byte("-stream")) {
+		return false
+	}
+
+	request := string(textAfter(line, `,"subject":"`)) + " " + string(textAfter(line, `,"request_id":"`))
+	if started {
+		m.streams[request]++
+		return m.streams[request] <= 0
+	}
+	m.streams[request]--
+	return m.streams[request] >= 0
 }
 
 // allItemsFailed reports whether an items field is present and each item has an error code.

@@ -26,14 +26,20 @@ func (a *app) auditSearchCommand() *cobra.Command {
 	var q wire.AuditQuery
 	var p timeRange
 	var since lookback
+	var ciphertext string
 	cmd := &cobra.Command{
 		Use: "search", Short: "Search the audit log",
 		Long: `Search the audit logs of all nodes, newest records first. Results cover your tenant;
 operators and auditors also see appliance-level records. Each search is itself audited.
 The old and new values of a change are listed below its record. If records may be
-missing from the result, a note on standard error gives the reason.`,
+missing from the result, a note on standard error gives the reason.
+
+--ciphertext finds who read one value, and sends only its fingerprint. A rewrapped copy
+has another fingerprint, which is listed below the rewrap's record. To prove that a value
+was not read, use 'cryptoserve audit reads'.`,
 		Example: `  cryptoserve audit search --context user-pii --result denied --since 24h
   cryptoserve audit search --changes --since 7d
+  cryptoserve audit search --ciphertext letter.enc
   cryptoserve audit search --receipt node_98a7856e1e126639/1042/9f86d0...`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,6 +56,11 @@ missing from the result, a note on standard error gives the reason.`,
 			if since > 0 {
 				q.From = since.since()
 			}
+			if ciphertext != "" {
+				if q.Fingerprint, err = a.searchedFingerprint(cmd, ciphertext); err != nil {
+					return err
+				}
+			}
 			c, err := a.client()
 			if err != nil {
 				return err
@@ -58,7 +69,7 @@ missing from the result, a note on standard error gives the reason.`,
 			if err != nil {
 				return err
 			}
-			return a.printAudit(&found)
+			return a.printAudit(&found, q.Fingerprint)
 		},
 	}
 	p.flags(cmd)
@@ -75,6 +86,9 @@ missing from the result, a note on standard error gives the reason.`,
 	f.BoolVar(&q.Changes, "changes", false, "show only changes, omitting reads and cryptographic operations")
 	f.BoolVar(&q.Missed, "missed", false, "show only changes by other users since your previous login")
 	f.StringVar(&q.RequestID, "request-id", "", "filter by request ID")
+	f.StringVar(&q.Label, "label", "", "filter by the label that an application gave its requests")
+	f.StringVar(&ciphertext, "ciphertext", "", "find the reads and rewraps of a ciphertext, given as a `file`, "+
+		"- for standard input, the value itself or its fingerprint")
 	f.StringVar(&q.Receipt, "receipt", "", "find the record with this receipt (the value of an Audit-Receipt "+
 		"response header)")
 	f.IntVar(&q.Limit, "limit", 0, "maximum number of records, 1 to 1000 (default 50)")
@@ -82,13 +96,14 @@ missing from the result, a note on standard error gives the reason.`,
 	return cmd
 }
 
-func (a *app) printAudit(found *wire.AuditResponse) error {
+// printAudit prints a search result. fingerprint is the one that was searched for, if any.
+func (a *app) printAudit(found *wire.AuditResponse, fingerprint string) error {
 	view := table{{"TIME", "SUBJECT", "ACTION", "RESOURCE", "RESULT", "SOURCE", "RECEIPT"}}
 	for i := range found.Records {
 		r := &found.Records[i]
 		view = append(view, []any{r.Time, r.Subject, r.Action, r.About(), auditResult(r), r.Source, r.Receipt()})
 	}
-	write := func(w io.Writer) error { return writeWithChanges(w, view, found.Records) }
+	write := func(w io.Writer) error { return writeWithChanges(w, view, found.Records, fingerprint) }
 	if err := a.show(&streamSink{out: a.stdout}, found, write); err != nil {
 		return err
 	}
@@ -104,6 +119,10 @@ func (a *app) printAudit(found *wire.AuditResponse) error {
 	}
 	if found.Next != "" {
 		a.note("more results are available; continue with --after %s", stripControlChars(found.Next))
+	}
+	if fingerprint != "" {
+		a.note("rewrapped copies have other fingerprints; pass the other side of each rewrap to --ciphertext")
+		a.note("a search cannot prove that a value was not read; for that, use 'cryptoserve audit reads'")
 	}
 	if found.Absent != "" {
 		return &hintError{
@@ -129,15 +148,18 @@ func auditResult(r *wire.AuditRecord) string {
 	}
 }
 
-// writeWithChanges writes a table that has a header and one row per record. Below each row, it lists the record's old
-// and new values, one line per object.
-func writeWithChanges(w io.Writer, view table, records []wire.AuditRecord) error {
+// writeWithChanges writes a table that has a header and one row per record. Below each row, it lists the record's
+// fingerprints, and its old and new values, one line per object.
+func writeWithChanges(w io.Writer, view table, records []wire.AuditRecord, fingerprint string) error {
 	var rows, out strings.Builder
 	if err := view.write(&rows); err != nil {
 		return err
 	}
 	for i, row := range slices.Collect(strings.Lines(rows.String())) {
 		out.WriteString(row)
+		if i > 0 {
+			writeFingerprints(&out, &records[i-1], fingerprint)
+		}
 		for j := 0; i > 0 && j < len(records[i-1].Changes); {
 			changes := records[i-1].Changes
 			first := &changes[j]

@@ -1,9 +1,13 @@
 package sink
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/hex"
 	"net/netip"
 	"strconv"
+
+	"cryptoserve/engine/audit"
 )
 
 // appendECS appends a record in the Elastic Common Schema. Fields without an ECS equivalent are placed under
@@ -98,10 +102,25 @@ func appendRest(b []byte, l *line, o outcome) []byte {
 	for _, other := range l.others {
 		b = append(append(b, ','), other...)
 	}
+	b = appendFingerprints(b, &o.fingerprints)
 	if items := l.value[memberItems]; items != nil {
 		b = strconv.AppendInt(append(b, `,"failed_items":`...), int64(o.failedItems), 10)
 		b = appendItems(append(b, `,"items":`...), items)
 	}
+	return b
+}
+
+// appendFingerprints appends a comma and the member "fingerprints", if there are any.
+func appendFingerprints(b []byte, f *audit.Fingerprints) []byte {
+	if len(f.List()) == 0 {
+		return b
+	}
+
+	b = append(b, `,"fingerprints":[`...)
+	for _, one := range f.List() {
+		b = append(hex.AppendEncode(append(b, '"'), one[:]), `",`...)
+	}
+	b[len(b)-1] = ']'
 	return b
 }
 
@@ -168,15 +187,27 @@ func appendItems(b, items []byte) []byte {
 			if end <= i+1 || end == len(items) {
 				return append(b, "}]"...) // unreachable for a valid log line
 			}
-			if value := items[i+1 : end]; len(value) > len(`""`) || value[0] != '"' {
-				if n > 0 {
-					b = append(b, ',')
-				}
-				b = append(append(b, itemNames[n]...), value...)
-			}
+			b = appendItemElement(b, n, items[i+1:end])
 			i = end
 		}
 		b = append(b, '}')
 	}
 	return append(b, ']')
+}
+
+// appendItemElement appends element n of a batch item as a member, unless it is an empty string.
+func appendItemElement(b []byte, n int, value []byte) []byte {
+	if string(value) == `""` {
+		return b
+	}
+	if itemNames[n] == `"cause":` {
+		if f := audit.FingerprintsOf(bytes.Trim(value, `"`)); len(f.List()) > 0 {
+			return appendFingerprints(b, &f)
+		}
+	}
+
+	if n > 0 {
+		b = append(b, ',')
+	}
+	return append(append(b, itemNames[n]...), value...)
 }

@@ -74,6 +74,32 @@ func TestFailuresInSuccessfulResponses(t *testing.T) {
 	})
 }
 
+func TestFingerprintsAreNoReason(t *testing.T) {
+	read, rewrap := audit.Released(audit.Fingerprint{1}), audit.Rewrapped(audit.Fingerprint{1}, audit.Fingerprint{7: 2})
+	const one, both = `["0100000000000000"]`, `["0100000000000000","0000000000000002"]`
+	const items = `[{"in":0,"out":0,"fingerprints":` + both + `,"key_id":"key_1"},{"in":0,"out":0,"fingerprints":` + one + `}]`
+
+	checkMappings(t, map[string]mapping{
+		"rewrap": {
+			audit.Record{Action: "crypto.rewrap", Result: audit.Success, Fingerprints: rewrap},
+			fields{"event.outcome": `"success"`, "event.reason": "", "cryptoserve.fingerprints": both},
+			fields{"severity_id": "1", "status_detail": "", "unmapped.fingerprints": both},
+		},
+		"stream": {
+			audit.Record{Action: "crypto.decrypt-stream", Result: audit.Started, Fingerprints: read},
+			fields{"event.reason": "", "cryptoserve.fingerprints": one},
+			fields{"status_detail": "", "unmapped.fingerprints": one},
+		},
+		"batch": {
+			audit.Record{Action: "crypto.decrypt-batch", Result: audit.Success, Items: []audit.Item{
+				{Fingerprints: rewrap, KeyID: "key_1"}, {Fingerprints: read},
+			}},
+			fields{"event.outcome": `"success"`, "cryptoserve.fingerprints": "", "cryptoserve.items": items},
+			fields{"status_id": "1", "unmapped.failed_items": "0", "unmapped.items": items},
+		},
+	})
+}
+
 func TestLoginsNameTheAccount(t *testing.T) {
 	const user = "user_0123456789abcdef"
 	denied := func(action, kind, resource string) audit.Record {

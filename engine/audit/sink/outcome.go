@@ -14,17 +14,22 @@ type outcome struct {
 	result       string // an audit.Result, "requested", or empty for a damaged line
 	code, reason []byte // JSON strings; nil if absent
 	failedItems  int
+	fingerprints audit.Fingerprints // stored in place of a reason
 }
 
 func (l *line) outcome() outcome {
 	o := outcome{code: l.value[memberCode], reason: l.value[memberCause]}
+	if o.fingerprints = audit.FingerprintsOf(l.text(memberCause)); len(o.fingerprints.List()) > 0 {
+		o.reason = nil
+	}
 	if o.result = string(l.text(memberResult)); o.result != audit.Success.String() {
 		return o
 	}
 	failed, total, code := countItems(l.value[memberItems])
 	switch {
 	case failed > 0:
-		return outcome{audit.Denied.String(), code, fmt.Appendf(nil, `"%d of %d items failed"`, failed, total), failed}
+		o.result, o.code, o.failedItems = audit.Denied.String(), code, failed
+		o.reason = fmt.Appendf(nil, `"%d of %d items failed"`, failed, total)
 	case string(l.text(memberCause)) == audit.CauseInvalid:
 		o.result = audit.Denied.String()
 	case o.reason != nil && audit.Classify("", o.result, string(l.text(memberCause))) == audit.OutcomeRequested:

@@ -3,6 +3,7 @@ package auditquery
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -43,12 +44,37 @@ func (w *SearchRequest) checkFilters() error {
 		return fault.BadField("group_by", "must be subject or resource")
 	case w.GroupBy != "" && (w.RequestID != "" || w.Receipt != "" || w.Result == audit.Started.String()):
 		return fault.BadField("group_by", "cannot be combined with 'request_id', 'receipt' or the result started")
+	case w.Fingerprint != "" && w.fingerprint() == "":
+		return fault.BadField("fingerprint", "must have 16 hex digits, the last eight bytes of a ciphertext")
+	case !labelPattern.MatchString(w.Label):
+		return fault.BadField("label", "must have only letters, digits, dots, hyphens and underscores")
 	case !w.To.IsZero() && !w.From.Before(w.To):
 		return fault.BadField("to", "must be later than 'from'")
 	case known && (w.Changes || w.Missed) && !slices.Contains(rbac.MutatingNames(), w.Action):
 		return fault.BadField("action", "is not a change, so it cannot be combined with 'changes' or 'missed'")
 	}
 	return nil
+}
+
+// labelPattern matches the characters of a request ID.
+var labelPattern = regexp.MustCompile(`^[A-Za-z0-9._-]*$`)
+
+// fingerprint returns the fingerprint filter as the log spells it, or "" if it is invalid. An invalid one may be a whole
+// ciphertext or its plaintext, which must not reach the log.
+func (w *SearchRequest) fingerprint() string {
+	f, err := audit.ParseFingerprint([]byte(w.Fingerprint))
+	if err != nil {
+		return ""
+	}
+	return f.String()
+}
+
+// checkVersion rejects the filters that a node of an older release would ignore.
+func (w *SearchRequest) checkVersion(cluster *entity.Cluster) error {
+	if w.Fingerprint == "" && w.Label == "" || cluster.Since9() {
+		return nil
+	}
+	return fault.NeedsVersion("engine.audit", "a search by ciphertext or label requires", 9)
 }
 
 func isSuccessOutcome(result string) bool {

@@ -117,6 +117,7 @@ func (w *SearchRequest) resource() string {
 	for _, part := range [][2]string{
 		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action},
 		{"context", w.Context}, {"key_id", w.KeyID}, {"object", w.Object},
+		{"fingerprint", w.fingerprint()}, {"label", w.Label},
 		{"result", w.Result}, {"code", w.Code}, {"category", w.Category},
 	} {
 		if part[1] != "" {
@@ -152,6 +153,10 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	if isSuccessOutcome(q.Result) && !s.base.Store.View().Cluster().Since9() { // an older node would return every success
 		return nil, fault.NeedsVersion("engine.audit", "filtering by the result "+q.Result+" requires", 9, "filter by success")
 	}
+	if err := req.checkVersion(s.base.Store.View().Cluster()); err != nil {
+		return nil, err
+	}
+	q.Fingerprint = req.fingerprint()
 	in := s.scopeOf(c, user)
 	q.Tenant, q.Appliance = in.Tenant, in.Appliance
 	only := ""

@@ -227,12 +227,14 @@ def search_audit(
     after: Optional[str] = None,
     object: Optional[str] = None,
     group_by: Optional[str] = None,
+    fingerprint: Optional[str] = None,
+    label: Optional[str] = None,
 ) -> Request[wire.AuditResponse]:
     """Searches the audit logs of all nodes, newest records first."""
     return Request(
         "GET",
         "/api/v1/audit",
-        query={"from": from_, "to": to, "request_id": request_id, "receipt": receipt, "subject": subject, "action": action, "context": context, "key_id": key_id, "result": result, "code": code, "changes": changes, "missed": missed, "category": category, "exact_action": exact_action, "limit": limit, "after": after, "object": object, "group_by": group_by},
+        query={"from": from_, "to": to, "request_id": request_id, "receipt": receipt, "subject": subject, "action": action, "context": context, "key_id": key_id, "result": result, "code": code, "changes": changes, "missed": missed, "category": category, "exact_action": exact_action, "limit": limit, "after": after, "object": object, "group_by": group_by, "fingerprint": fingerprint, "label": label},
         repeatable=True,
     )
 

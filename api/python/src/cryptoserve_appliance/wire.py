@@ -1074,6 +1074,8 @@ AuditRecord = TypedDict(
         "changes": "NotRequired[list[AuditChange]]",
         "latency_us": "int",
         "hash": "str",
+        "fingerprints": "NotRequired[list[str]]",
+        "item_fingerprints": "NotRequired[list[list[str]]]",
     },
 )
 

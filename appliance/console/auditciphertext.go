@@ -1,0 +1,94 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cryptoserve/api/cipherform"
+	"cryptoserve/api/wire"
+	"cryptoserve/engine/audit"
+)
+
+var ciphertextSearchAlert = alert{Level: "notice", Lines: []string{
+	"Rewrapped copies of this value have other fingerprints. Follow each copy to see who read it.",
+	"A search cannot prove that a value was not read. For that, use 'cryptoserve audit reads'.",
+}}
+
+// applyAuditFilter redirects to the audit log with the submitted filter, in which it replaces a ciphertext with its
+// fingerprint. Browser histories and proxy logs keep URLs.
+func applyAuditFilter(v *request) (*page, error) {
+	f := parseAuditFilter(v.r.PostForm)
+	fingerprint, err := enteredFingerprint(f.Get("fingerprint"))
+	if err != nil {
+		return f.reject(v, err)
+	}
+
+	http.Redirect(v.w, v.r, f.url("fingerprint", fingerprint), http.StatusSeeOther) // #nosec G710 -- a fixed path
+	return nil, nil                                                                 //nolint:nilnil // the response has been written
+}
+
+// enteredFingerprint returns the fingerprint for the text of the filter's field, or "" if it is empty.
+func enteredFingerprint(entered string) (string, error) {
+	if entered == "" {
+		return "", nil
+	}
+	if f, err := audit.ParseFingerprint([]byte(entered)); err == nil {
+		return f.String(), nil
+	}
+
+	id, err := cipherform.Fingerprint([]byte(entered))
+	if err != nil {
+		return "", &fieldError{"fingerprint", "is invalid: " + err.Error()}
+	}
+	return audit.Fingerprint(id.Fingerprint).String(), nil
+}
+
+// fingerprintLink links to the reads of a ciphertext that the filter otherwise selects.
+func (f auditFilter) fingerprintLink(fingerprint string) cell {
+	return cell{Text: fingerprint, Mono: true, URL: f.url("fingerprint", fingerprint)}
+}
+
+// copiesCell links to the other side of each rewrap of the filter's ciphertext in a record.
+func (f auditFilter) copiesCell(r *wire.AuditRecord) (c cell) {
+	searched := strings.ToLower(f.Get("fingerprint"))
+	for _, sides := range slices.Concat([][]string{r.Fingerprints}, r.ItemFingerprints) {
+		if side := slices.Index(sides, searched); side >= 0 && len(sides) == 2 {
+			c.Items = append(c.Items, f.fingerprintLink(sides[1-side]))
+		}
+	}
+	return c
+}
+
+// fingerprintCells links to all reads of each ciphertext.
+func fingerprintCells(fingerprints []string) (cells []cell) {
+	for _, fingerprint := range fingerprints {
+		cells = append(cells, recordsOf("fingerprint", fingerprint).fingerprintLink(fingerprint))
+	}
+	return cells
+}
+
+func fingerprintFacts(r *wire.AuditRecord) []fact {
+	switch cells := fingerprintCells(r.Fingerprints); len(cells) {
+	case 1:
+		return []fact{{"Ciphertext fingerprint", cells[0]}}
+	case 2:
+		return []fact{{"Old fingerprint", cells[0]}, {"New fingerprint", cells[1]}}
+	default:
+		return nil
+	}
+}
+
+func itemFingerprintTable(r *wire.AuditRecord) *table {
+	t := &table{Columns: []string{"Item", "Fingerprint"}}
+	for i, fingerprints := range r.ItemFingerprints {
+		if len(fingerprints) == 2 {
+			t.Columns = []string{"Item", "Old fingerprint", "New fingerprint"}
+		}
+		if len(fingerprints) > 0 {
+			t.Rows = append(t.Rows, append([]cell{text(strconv.Itoa(i + 1))}, fingerprintCells(fingerprints)...))
+		}
+	}
+	return t
+}
