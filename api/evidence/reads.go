@@ -100,6 +100,8 @@ func FindReads(dir string, q ReadsQuery, table *Ciphertexts) (*Reads, error) {
 		return nil, errReadsQuery
 	}
 
+	table.rows = nil // see Ciphertexts.index
+
 	// Reads are collected during verification, so the subject's ID and tenant must be guessed first. If the verified
 	// evidence identifies another subject, the second pass has the right one.
 	guess := guessSubject(dir, q.Subject)

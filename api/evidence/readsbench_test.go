@@ -1,8 +1,10 @@
 package evidence
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -43,6 +45,10 @@ func BenchmarkFindReads(b *testing.B) {
 				check(b, err)
 				if s := reads.Summary; s.Read != c.read || (s.Unknown > 0) != (c.name == "unmatched") {
 					b.Fatal(s.String())
+				}
+
+				for row := range reads.Rows() {
+					check(b, json.NewEncoder(io.Discard).Encode(row))
 				}
 			}
 

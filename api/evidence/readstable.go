@@ -7,11 +7,12 @@ import (
 	"cryptoserve/engine/audit"
 )
 
-// Ciphertexts holds the fingerprints of a table's ciphertexts, by row. The zero value is an empty table.
+// Ciphertexts holds the fingerprints of a table's ciphertexts, by row. The zero value is an empty table. It is not
+// safe for concurrent use.
 type Ciphertexts struct {
 	ids    []string
 	states []rowState
-	rows   map[string]uint32 // index by ID
+	rows   map[string]uint32 // see index
 
 	values   []tableValue
 	origins  []origin
@@ -53,6 +54,9 @@ func (t *Ciphertexts) Add(id string, value []byte) {
 	of := origin{context: identity.Context, keyID: identity.KeyID, vault: identity.VaultVersion > 0}
 	index, known := t.byOrigin[of]
 	if !known {
+		if t.byOrigin == nil {
+			t.byOrigin = map[origin]uint32{}
+		}
 		index = uint32(len(t.origins)) // #nosec G115 -- memory runs out first
 		t.origins = append(t.origins, of)
 		t.byOrigin[of] = index
@@ -64,21 +68,28 @@ func (t *Ciphertexts) Add(id string, value []byte) {
 
 // Has reports whether the table has a row with the given ID.
 func (t *Ciphertexts) Has(id string) bool {
-	_, found := t.rows[id]
+	_, found := t.index()[id]
 	return found
 }
 
 // Len returns the number of rows.
 func (t *Ciphertexts) Len() int { return len(t.ids) }
 
+// index returns the rows by ID. It takes a third of the table's memory, so FindReads drops it.
+func (t *Ciphertexts) index() map[string]uint32 {
+	if t.rows == nil {
+		t.rows = make(map[string]uint32, len(t.ids))
+		for row, id := range t.ids {
+			t.rows[id] = uint32(row) // #nosec G115 -- see row
+		}
+	}
+	return t.rows
+}
+
 // row returns the index of a row, which it adds if necessary.
 func (t *Ciphertexts) row(id string) uint32 {
-	if row, found := t.rows[id]; found {
+	if row, found := t.index()[id]; found {
 		return row
-	}
-	if t.rows == nil {
-		t.rows = map[string]uint32{}
-		t.byOrigin = map[origin]uint32{}
 	}
 
 	id = strings.Clone(id)    // it may be part of a long line
