@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"cryptoserve/api/cipherform"
 	"cryptoserve/api/evidence"
 	"cryptoserve/engine/sys/userfile"
 )
@@ -64,6 +65,8 @@ func parseCiphertextTable(text io.Reader) (*evidence.Ciphertexts, error) {
 			return nil, fmt.Errorf("line %d has only one value; %s", line, rowsLayout)
 		case record[0] == "":
 			return nil, fmt.Errorf("line %d has no row ID; %s", line, rowsLayout)
+		case table.Len() == 0 && isCiphertext(record[0]):
+			return nil, fmt.Errorf("line %d starts with a ciphertext; put the row ID in the first column", line)
 		case header == nil && table.Len() == 0 && isHeaderLine(record):
 			header = record
 		case !slices.Equal(record, header): // concatenated files repeat it
@@ -94,6 +97,12 @@ func isHeaderLine(record []string) bool {
 		}
 	}
 	return named > 1
+}
+
+// isCiphertext reports whether a cell is certainly a ciphertext. A long ID could pass for one without a header.
+func isCiphertext(cell string) bool {
+	identity, err := cipherform.Fingerprint([]byte(cell))
+	return err == nil && (identity.KeyID != "" || identity.VaultVersion > 0)
 }
 
 // isNull recognizes how PostgreSQL and MariaDB write NULL.

@@ -17,6 +17,7 @@ func TestCiphertextTableLayouts(t *testing.T) {
 		"1,V\n(1 row)\n":                     "line 2 has only one value",
 		"1,V\n,V\n":                          "line 2 has no row ID",
 		"1,{\"ciphertext\":\"V\"}\n":         "save the file as CSV",
+		"ssn,id\nV,1\n":                      "line 2 starts with a ciphertext",
 		"id,ssn\n":                           "the file has no rows",
 	} {
 		table, err := parseCiphertextTable(strings.NewReader(strings.ReplaceAll(text, "V", value)))
