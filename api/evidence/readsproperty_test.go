@@ -40,7 +40,11 @@ func TestInvariant13NoReceivedRowIsNotRead(t *testing.T) {
 	for seed := range uint64(rounds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b := newBreach(t, w, other, &recorded, seed)
-			for range breachSteps {
+			start := b.rng.IntN(breachSteps / 2)
+			for i := range breachSteps {
+				if i == start {
+					b.startPeriod()
+				}
 				b.step()
 			}
 
@@ -93,6 +97,7 @@ type breach struct {
 	other    *entity.Application
 	recorded *recorder
 	site     attesting
+	hazard   hazard
 	relaxed  string // the node with relaxed audit, if any
 
 	now      time.Time
@@ -110,10 +115,9 @@ func newBreach(t *testing.T, w *testbed.Fixture, other *entity.Application, reco
 		Fixture: w, t: t, rng: rand.New(rand.NewPCG(seed, 0)), other: other, recorded: recorded,
 		site: newRecordingSite(t, "node-1", "node-2", "node-3"), now: startTime, received: map[string]bool{},
 	}
-	b.period.From = minute(b.rng.IntN(breachSteps / 2)).Add(time.Duration(b.rng.IntN(60_000)) * time.Millisecond)
-	b.period.To = b.period.From.Add(time.Duration(5+b.rng.IntN(breachSteps)) * time.Minute)
+	b.period = Period{minute(1000), minute(1001)} // until startPeriod
 
-	if b.rng.IntN(8) == 0 {
+	if b.hazard = hazard(seed % 10); b.hazard == lostRecord {
 		b.relaxed = "node-2"
 		b.site.nodes[b.relaxed].replaceLog(t, audit.Config{Durability: audit.Relaxed, Tallies: true})
 	}
@@ -126,6 +130,55 @@ func newBreach(t *testing.T, w *testbed.Fixture, other *entity.Application, reco
 		b.site.log("node-1", event(record))
 	}
 	return b
+}
+
+// hazard is a way to read a row that is easy to miss. Random requests seldom read a row in only such a way.
+type hazard uint64
+
+const (
+	lostRecord hazard = iota
+	rewrittenRow
+	messageKey
+	openStream
+	rewrappedCopy // and all greater values
+)
+
+// startPeriod starts the period, in which the subject reads one more row through the round's hazard.
+func (b *breach) startPeriod() {
+	b.period.From = b.now.Add(90 * time.Second) // between the two records of a stream
+	b.period.To = b.period.From.Add(time.Duration(5+b.rng.IntN(breachSteps)) * time.Minute)
+
+	stored := b.MustEncrypt(breachContext, "target", "").Ciphertext
+	if b.hazard == openStream {
+		stored = b.EncryptStream(breachContext, make([]byte, 70_000), "")
+	}
+	b.recorded.take()
+	if b.hazard != openStream {
+		b.now = b.now.Add(time.Minute)
+	}
+
+	var err error
+	switch service := b.Engine.Encryption; b.hazard {
+	case lostRecord:
+		_, err = b.Decrypt(breachContext, stored, "")
+	case rewrittenRow:
+		_, err = b.Decrypt(breachContext, stored, "")
+		stored = b.MustEncrypt(breachContext, "target again", "").Ciphertext
+	case messageKey:
+		in := &encryption.MessageKeyRequest{Context: breachContext, Head: testbed.HeadOf(stored)}
+		_, err = service.OpenMessageKey(b.t.Context(), b.Call(), in)
+	case openStream:
+		b.readStream(b.App, stored, true)
+	default:
+		copied, rewrapErr := service.Rewrap(b.t.Context(), b.Call(), &encryption.RewrapRequest{Context: breachContext, Ciphertext: stored})
+		check(b.t, rewrapErr)
+		_, err = b.Decrypt(breachContext, copied.Ciphertext, "")
+	}
+	check(b.t, err)
+
+	b.distribute("hazard", "node-2", b.hazard == lostRecord)
+	b.table.Add("target", stored)
+	b.received["target"] = true
 }
 
 // isStream reports whether a row holds a stream of two segments.
@@ -156,7 +209,7 @@ func (b *breach) step() {
 	}
 
 	name, plaintexts := b.request(app)
-	began, ended := b.distribute(name)
+	began, ended := b.distribute(name, fmt.Sprint("node-", 1+b.rng.IntN(3)), b.rng.IntN(3) == 0)
 
 	overlaps := began.Before(b.period.To) && !ended.Before(b.period.From)
 	keptKey := name == "message key" && began.Before(b.period.To)
@@ -196,13 +249,13 @@ func (b *breach) request(app *entity.Application) (name string, plaintexts [][]b
 		return "rewrap batch", nil
 	case n < 80:
 		row = b.rng.IntN(breachRows)
-		if b.rng.IntN(4) > 0 { // a backup has the earlier value
+		if b.rng.IntN(10) > 0 { // a backup has the earlier value
 			b.table.Add(fmt.Sprint(row), b.current[row])
 		}
 		b.write(row)
 		return "rewrite", nil
 	case n < 99:
-		return "stream", [][]byte{b.readStream(app, b.current[b.rng.IntN(3)])}
+		return "stream", [][]byte{b.readStream(app, b.current[b.rng.IntN(3)], b.rng.IntN(2) == 0)}
 	default:
 		in := &encryption.MessageKeyRequest{Context: breachContext, Head: testbed.HeadOf(b.current[row])}
 		_, err := service.OpenMessageKey(ctx, call, in)
@@ -211,9 +264,8 @@ func (b *breach) request(app *entity.Application) (name string, plaintexts [][]b
 	}
 }
 
-// readStream returns what a stream releases. Half of the streams are truncated.
-func (b *breach) readStream(app *entity.Application, ciphertext []byte) []byte {
-	truncated := b.rng.IntN(2) == 0
+// readStream returns what a stream releases.
+func (b *breach) readStream(app *entity.Application, ciphertext []byte, truncated bool) []byte {
 	if truncated {
 		ciphertext = ciphertext[:len(ciphertext)-20]
 	}
@@ -228,10 +280,8 @@ func (b *breach) readStream(app *entity.Application, ciphertext []byte) []byte {
 	return out.Bytes()
 }
 
-// distribute logs a request's records on a random node, a minute apart, and returns the times of the first and the last.
-func (b *breach) distribute(name string) (began, ended time.Time) {
-	node := fmt.Sprint("node-", 1+b.rng.IntN(3))
-	crashes := b.rng.IntN(3) == 0
+// distribute logs a request's records on a node, a minute apart, and returns the times of the first and the last.
+func (b *breach) distribute(name, node string, crashes bool) (began, ended time.Time) {
 	b.steps = append(b.steps, fmt.Sprintf("%s on %s after %s", name, node, b.now.Format(time.TimeOnly)))
 
 	began = b.now.Add(time.Minute)
