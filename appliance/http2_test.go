@@ -26,7 +26,6 @@ func TestHTTP2Listeners(t *testing.T) {
 		conn := http2test.Dial(t, address, l.clientTLS())
 		defer conn.Close()
 
-		conn.RequireXNet()
 		if conn.Limits != want {
 			t.Errorf("the limits for %s are %+v, want %+v", path, conn.Limits, want)
 		}

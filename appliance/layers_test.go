@@ -79,7 +79,7 @@ func forDevelopment(name string) bool {
 // owners maps a third-party library to the only directories that may import it, which keeps the library replaceable.
 var owners = map[string][]string{
 	"github.com/miekg/pkcs11":                        {"hsm"},
-	"github.com/ThalesGroup/crypto11":                {"hsm/internal/keystore"},
+	"github.com/eclipse-keypont/crypto11":            {"hsm/internal/keystore"},
 	"github.com/hashicorp/raft":                      {"cluster"},
 	"github.com/hashicorp/raft-boltdb/v2":            {"cluster/storage"},
 	"github.com/tidwall/btree":                       {"cluster"},
@@ -92,7 +92,6 @@ var owners = map[string][]string{
 	"github.com/go-jose/go-jose/v4":                  {"engine/format/jwks", "api/manifest"},
 	"github.com/coreos/go-oidc/v3/oidc":              {"api/server/signin"},
 	"github.com/go-ldap/ldap/v3":                     {"api/server/signin/ldap"},
-	"golang.org/x/net/http2":                         {"engine/sys/httpserver"},
 	"golang.org/x/oauth2":                            {"api/server/signin"},
 	"github.com/go-webauthn/webauthn/protocol":       {"api/server/passkey"},
 	"cel.dev/cel-go/cel":                             {"engine/access/rules"},
@@ -233,7 +232,7 @@ func TestRequiredLibraries(t *testing.T) {
 	}
 	for _, library := range []string{
 		"github.com/miekg/pkcs11",
-		"github.com/ThalesGroup/crypto11", // formerly ThalesIgnite/crypto11
+		"github.com/eclipse-keypont/crypto11", // formerly ThalesIgnite/crypto11 and ThalesGroup/crypto11
 		"github.com/cloudflare/circl/...",
 		"github.com/hashicorp/raft",
 		"github.com/hashicorp/raft-boltdb/v2",

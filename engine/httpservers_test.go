@@ -16,7 +16,7 @@ var serverStarters = []string{
 	"net/http/httptest.NewServer", "net/http/httptest.NewTLSServer", "net/http/httptest.NewUnstartedServer",
 }
 
-// By default, an http.Server uses the standard library's HTTP/2 server; see package httpserver.
+// By default, an http.Server offers HTTP/2, and a late connection can hold up its shutdown; see package httpserver.
 func TestHTTPServersAreConfigured(t *testing.T) {
 	testenv.Convention(t)
 	s := shippedSource(t)

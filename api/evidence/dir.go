@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	strictjson "github.com/go-json-experiment/json"
+	strictjson "encoding/json/v2"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/sys/atomicfile"

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"encoding/json/jsontext"
 	"github.com/go-jose/go-jose/v4"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/problem"

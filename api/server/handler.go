@@ -5,7 +5,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/go-json-experiment/json"
+	"encoding/json/v2"
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/server/internal/conn"

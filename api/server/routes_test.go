@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"cryptoserve/api/server"

@@ -6,7 +6,7 @@ import (
 	"crypto/subtle"
 	"time"
 
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/api/wire"

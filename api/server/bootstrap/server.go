@@ -11,7 +11,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/go-json-experiment/json"
+	"encoding/json/v2"
 	"golang.org/x/time/rate"
 
 	"cryptoserve/api"

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/go-json-experiment/json"
+	"encoding/json/v2"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"

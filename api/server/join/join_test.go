@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-json-experiment/json"
+	"encoding/json/v2"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/audit"

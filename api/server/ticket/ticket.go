@@ -11,7 +11,7 @@ import (
 	"encoding/base64"
 	"strings"
 
-	"github.com/go-json-experiment/json"
+	"encoding/json/v2"
 
 	"cryptoserve/engine/sensitive"
 )

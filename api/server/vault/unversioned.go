@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 
 	"cryptoserve/api/server/internal/codec"
 	"cryptoserve/engine/access/rbac"

@@ -6,7 +6,7 @@ import (
 	"math/big"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json"
+	"encoding/json/v2"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"

@@ -16,8 +16,8 @@ import (
 	"slices"
 	"strings"
 
+	"encoding/json/v2"
 	"github.com/go-jose/go-jose/v4"
-	"github.com/go-json-experiment/json"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/record/entity"

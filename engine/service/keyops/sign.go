@@ -7,7 +7,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/go-json-experiment/json"
+	"encoding/json/v2"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"

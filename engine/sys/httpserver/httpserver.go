@@ -1,8 +1,4 @@
 // Package httpserver selects the protocols of every HTTP server in the shipped programs.
-//
-// It serves HTTP/2 with golang.org/x/net, because an unauthenticated client can crash the standard library's HTTP/2
-// server before Go 1.26.9, and in Go 1.27.0 and 1.27.1 (CVE-2026-97032). From Go 1.27, x/net only wraps the standard
-// server, so tools/package/toolchain.sh rejects those two versions.
 package httpserver
 
 import (
@@ -12,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-
-	"golang.org/x/net/http2"
 )
 
 // Protocols selects the HTTP versions of a server.
@@ -27,8 +21,6 @@ const (
 
 // Configure makes s serve the given protocols, and returns it. The other fields of s must be final. Its timeouts,
 // MaxHeaderBytes, HTTP2 and connection hooks apply as net/http documents, and so does GODEBUG=http2server=0.
-//
-// With HTTP/2, a list of TLS 1.2 cipher suites in s.TLSConfig must include AES-128-GCM (RFC 9113 section 9.2.2).
 func Configure(s *http.Server, protocols Protocols) *http.Server {
 	s.Protocols = new(http.Protocols)
 	s.Protocols.SetHTTP1(true)
@@ -40,15 +32,10 @@ func Configure(s *http.Server, protocols Protocols) *http.Server {
 
 	s.Protocols.SetHTTP2(true)
 	closeLateConnections(s)
-
-	//nolint:staticcheck // the suggested replacement selects the standard library's server
-	if err := http2.ConfigureServer(s, nil); err != nil {
-		panic(err) // a programming error: cipher suites are not configurable
-	}
 	return s
 }
 
-// http2Disabled reports whether the last http2server setting in GODEBUG is 0. x/net ignores that setting.
+// http2Disabled reports whether the last http2server setting in GODEBUG is 0; see withoutHTTP2.
 func http2Disabled() (disabled bool) {
 	for setting := range strings.SplitSeq(os.Getenv("GODEBUG"), ",") {
 		if value, ok := strings.CutPrefix(setting, "http2server="); ok {
@@ -66,7 +53,7 @@ func withoutHTTP2(c *tls.Config) *tls.Config {
 	}
 
 	c = c.Clone()
-	c.NextProtos = slices.DeleteFunc(slices.Clone(c.NextProtos), func(p string) bool { return p == http2.NextProtoTLS })
+	c.NextProtos = slices.DeleteFunc(slices.Clone(c.NextProtos), func(p string) bool { return p == "h2" })
 
 	if forClient := c.GetConfigForClient; forClient != nil {
 		c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -77,7 +64,7 @@ func withoutHTTP2(c *tls.Config) *tls.Config {
 	return c
 }
 
-// closeLateConnections makes every response during a shutdown close its connection. x/net sends GOAWAY only once, when
+// closeLateConnections makes every response during a shutdown close its connection. net/http sends GOAWAY only once, when
 // Shutdown is called, so a connection that is still in its TLS handshake would otherwise hold up the shutdown.
 func closeLateConnections(s *http.Server) {
 	var shuttingDown atomic.Bool

@@ -89,7 +89,6 @@ func TestHTTP2UsesTheServersLimits(t *testing.T) {
 	}, HTTP1AndHTTP2)
 
 	conn := http2test.Dial(t, serve(t, s), client)
-	conn.RequireXNet()
 
 	want := http2test.Limits{Streams: 7, FrameBytes: 20_000, HeaderBytes: 5320, StreamWindow: 30_000, ConnWindow: 100_000}
 	if conn.Limits != want {

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ThalesGroup/crypto11"
+	"github.com/eclipse-keypont/crypto11"
 	"github.com/miekg/pkcs11"
 
 	"cryptoserve/hsm/internal/p11"

@@ -2,12 +2,12 @@
 // to keep their dependencies out of the product.
 module cryptoserve/tools/dev/clients
 
-go 1.26.4
+go 1.27.2
 
 require (
 	github.com/getsops/sops/v3 v3.13.3
 	github.com/hashicorp/vault/api v1.23.0
-	github.com/openbao/go-kms-wrapping/v2 v2.6.0
+	github.com/openbao/go-kms-wrapping/v2 v2.9.0
 	github.com/openbao/go-kms-wrapping/wrappers/transit/v2 v2.8.0
 	github.com/tink-crypto/tink-go-hcvault/v2 v2.5.0
 )

@@ -2,13 +2,13 @@
 // drivers out of the product.
 module cryptoserve/tools/dev/columnreader
 
-go 1.26.4
+go 1.27.2
 
 require (
 	cryptoserve v0.0.0
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/lib/pq v1.12.3
-	github.com/mattn/go-sqlite3 v1.14.53
+	github.com/mattn/go-sqlite3 v1.14.58
 )
 
 require filippo.io/edwards25519 v1.2.0 // indirect

@@ -4,12 +4,8 @@ package http2test
 import (
 	"bytes"
 	"crypto/tls"
-	"go/version"
 	"io"
 	"net"
-	"runtime"
-	"runtime/pprof"
-	"strings"
 	"testing"
 	"time"
 
@@ -106,24 +102,6 @@ func (c *Conn) AwaitGoAway() {
 	c.t.Helper()
 	if code := await[*http2.GoAwayFrame](c).ErrCode; code != http2.ErrCodeNo {
 		c.t.Fatalf("got GOAWAY with %v, want NO_ERROR", code)
-	}
-}
-
-// RequireXNet checks that golang.org/x/net serves every HTTP/2 connection of this process, so the server must run in this
-// process and the test must not be parallel. From Go 1.27, it expects the standard server that x/net wraps.
-func (c *Conn) RequireXNet() {
-	c.t.Helper()
-	const bundled = "net/http.(*http2serverConn).serve("
-	want := "golang.org/x/net/http2.(*serverConn).serve("
-	if toolchain, _, _ := strings.Cut(runtime.Version(), " "); version.Compare(toolchain, "go1.27") >= 0 {
-		want = "net/http/internal/http2.(*serverConn).serve("
-	}
-
-	var stacks strings.Builder
-	c.must(pprof.Lookup("goroutine").WriteTo(&stacks, 2))
-
-	if strings.Contains(stacks.String(), bundled) || !strings.Contains(stacks.String(), want) {
-		c.t.Errorf("HTTP/2 on %s is not served by golang.org/x/net; use httpserver.Configure", c.conn.RemoteAddr())
 	}
 }
 

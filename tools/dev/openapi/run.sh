@@ -15,13 +15,13 @@ export DO_NOT_TRACK=1 SCARF_ANALYTICS=false REDOCLY_TELEMETRY=off REDOCLY_SUPPRE
 export npm_config_update_notifier=false
 PATH=$PWD/nodejs/bin:$PWD/node_modules/.bin:$PATH
 
-# The tools need Node.js 22.18, which is newer than Debian 12's.
-if ! printf 'v22.18\n%s\n' "$(node --version 2>/dev/null)" | sort --version-sort --check=quiet; then
+# Debian 12's Node.js is too old.
+if ! printf 'v26\n%s\n' "$(node --version 2>/dev/null)" | sort --version-sort --check=quiet; then
 	if ! command -v micromamba >/dev/null; then
-		echo "install Node.js 22.18 or later, or micromamba, which this script uses to install Node.js" >&2
+		echo "install Node.js 26 or later, or micromamba, which this script uses to install Node.js" >&2
 		exit 1
 	fi
-	micromamba create --quiet --yes --prefix "$PWD/nodejs" --override-channels --channel conda-forge nodejs=22
+	micromamba create --quiet --yes --prefix "$PWD/nodejs" --override-channels --channel conda-forge nodejs=26
 	hash -r
 fi
 if ! cmp -s package-lock.json node_modules/installed.json; then
