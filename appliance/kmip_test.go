@@ -37,7 +37,7 @@ func liveKMIPTLS(l liveNode) {
 		}{bufio.NewReader(c), c}
 		stream, request := ttlv.NewStream(buffered, 0), kmip.NewRequestMessage(kmip.V1_4, &payloads.LocateRequestPayload{})
 		var response kmip.ResponseMessage
-		l.must(stream.Roundtrip(&request, &response))
+		l.must(stream.RoundTrip(&request, &response))
 		return response.BatchItem[0].Err()
 	}
 	const cbc, staticRSA, gcm = tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA,

@@ -70,7 +70,7 @@ func TestDevKMIP(t *testing.T) {
 		defer c.Close()
 		stream, request := ttlv.NewStream(c, 0), kmip.NewRequestMessage(kmip.V1_4, &payloads.LocateRequestPayload{})
 		var response kmip.ResponseMessage
-		if err := stream.Roundtrip(&request, &response); err != nil || response.BatchItem[0].Err() != nil {
+		if err := stream.RoundTrip(&request, &response); err != nil || response.BatchItem[0].Err() != nil {
 			t.Fatalf("Locate: %v, %+v", err, response)
 		}
 		text, err := os.ReadFile(keyFile)

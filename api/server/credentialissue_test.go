@@ -444,7 +444,7 @@ func (w *credentialWorld) kmipCertificate(by, owner string) held {
 	locate := func(c *tls.Conn) bool {
 		stream, request := ttlv.NewStream(c, 0), kmip.NewRequestMessage(kmip.V1_2, &payloads.LocateRequestPayload{})
 		var response kmip.ResponseMessage
-		return stream.Roundtrip(&request, &response) == nil && response.BatchItem[0].Err() == nil
+		return stream.RoundTrip(&request, &response) == nil && response.BatchItem[0].Err() == nil
 	}
 	h, open := w.withCertificate(held{application: id, label: id}, pair), sync.OnceValue(dial)
 	h.works = w.agree(h.works, func() bool { return locate(open()) }, func() bool { return locate(dial()) })

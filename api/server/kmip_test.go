@@ -79,7 +79,7 @@ func (f *kmipFixture) locate(c *tls.Conn, want string) {
 	f.tb.Helper()
 	stream, request := ttlv.NewStream(c, 0), kmip.NewRequestMessage(kmip.V1_2, &payloads.LocateRequestPayload{})
 	var response kmip.ResponseMessage
-	err := stream.Roundtrip(&request, &response)
+	err := stream.RoundTrip(&request, &response)
 	if err == nil {
 		err = response.BatchItem[0].Err()
 	}

@@ -157,7 +157,7 @@ func (f *restrictionFixture) sendKMIP(payload kmip.OperationPayload) (kmip.Opera
 	defer c.Close()
 	stream, request := ttlv.NewStream(c, 0), kmip.NewRequestMessage(kmip.V1_2, payload)
 	var response kmip.ResponseMessage
-	f.Check(stream.Roundtrip(&request, &response))
+	f.Check(stream.RoundTrip(&request, &response))
 	return response.BatchItem[0].ResponsePayload, response.BatchItem[0].Err()
 }
 

@@ -57,7 +57,7 @@ func fillFeatures(s *site) {
 		}},
 	})
 	var response kmip.ResponseMessage
-	must(stream.Roundtrip(&request, &response))
+	must(stream.RoundTrip(&request, &response))
 	must(response.BatchItem[0].Err())
 }
 

@@ -134,7 +134,7 @@ func kmipStep[R kmip.OperationPayload](config *tls.Config, operation kmip.Operat
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
 		stream, request := ttlv.NewStream(conn, 0), kmip.NewRequestMessage(kmip.V1_4, operation)
 		var response kmip.ResponseMessage
-		if err := stream.Roundtrip(&request, &response); err != nil || len(response.BatchItem) != 1 {
+		if err := stream.RoundTrip(&request, &response); err != nil || len(response.BatchItem) != 1 {
 			return Result{Outcome: Unknown, Detail: fmt.Sprint("no KMIP response: ", err)}
 		}
 		if err := response.BatchItem[0].Err(); err != nil {

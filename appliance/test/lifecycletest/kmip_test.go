@@ -125,7 +125,7 @@ func (w *world) withKMIP(n *node, f func(kmipSender) error) error {
 	stream := ttlv.NewStream(conn, 0)
 	return f(func(operation kmip.OperationPayload) (*kmip.ResponseBatchItem, error) {
 		request, response := kmip.NewRequestMessage(kmip.V1_4, operation), kmip.ResponseMessage{}
-		if err := stream.Roundtrip(&request, &response); err != nil || len(response.BatchItem) != 1 {
+		if err := stream.RoundTrip(&request, &response); err != nil || len(response.BatchItem) != 1 {
 			return nil, pending("no KMIP response: %v", err)
 		}
 		item := &response.BatchItem[0]

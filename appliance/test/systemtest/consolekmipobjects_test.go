@@ -38,7 +38,7 @@ func TestConsoleKMIPObjects(t *testing.T) {
 		defer conn.Close()
 		stream, request := ttlv.NewStream(conn, 0), kmip.NewRequestMessage(kmip.V1_4, payload)
 		var response kmip.ResponseMessage
-		if err := stream.Roundtrip(&request, &response); err != nil {
+		if err := stream.RoundTrip(&request, &response); err != nil {
 			t.Fatal(err)
 		}
 		return &response.BatchItem[0]

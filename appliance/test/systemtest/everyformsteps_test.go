@@ -126,7 +126,7 @@ func (r *formRun) createKMIPObject() {
 	send := func(payload kmip.OperationPayload) kmip.OperationPayload {
 		request := kmip.NewRequestMessage(kmip.V1_4, payload)
 		var response kmip.ResponseMessage
-		noError(r.t, stream.Roundtrip(&request, &response))
+		noError(r.t, stream.RoundTrip(&request, &response))
 		noError(r.t, response.BatchItem[0].Err())
 		return response.BatchItem[0].ResponsePayload
 	}
