@@ -315,7 +315,7 @@ client-programs:
 	@tools/dev/unpack.sh '$(SERVERS)' mariadb-server-core mariadb-client-core mariadb-plugin-hashicorp-key-management
 	@tools/dev/unpack.sh '$(SERVERS)-ceph' radosgw ceph-mon ceph-osd
 	micromamba create --quiet --yes --prefix '$(CLIENTS)/conda' --override-channels --channel conda-forge \
-		vault=2.0.1 cosign=3.0.4 go-sops=3.13.1 opentofu=1.11.5 terraform-provider-vault=5.9.0 nodejs=22
+		vault=2.0.1 cosign=3.0.4 go-sops=3.13.1 opentofu=1.11.5 terraform-provider-vault=5.9.0 nodejs=26
 	npm install --silent --ignore-scripts --prefix '$(CLIENTS)' node-vault@0.12.0 @litehex/node-vault@1.1.4
 
 WITHCLIENTS = export PATH="$(CLIENTS)/conda/bin:$$PATH" NODE_PATH='$(CLIENTS)/node_modules'; $(WITHSERVERS)

@@ -4,7 +4,7 @@
 # axe-core is by Deque Systems, licensed under MPL 2.0, and is not shipped with the product.
 set -euo pipefail
 
-version=4.14.1
+version=4.14.2
 dir=$1
 if [ -f "$dir/axe-$version" ]; then
 	exit 0
@@ -17,6 +17,6 @@ trap 'rm -rf "$unpacked"' EXIT
 cd "$unpacked"
 npm pack --silent "axe-core@$version" >/dev/null
 tar xzf "axe-core-$version.tgz" package/axe.min.js
-sha256sum --quiet --check <<<"29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c  package/axe.min.js"
+sha256sum --quiet --check <<<"4f9b0b180ddb9182920e95d5ae9cf1c4d55b71b9ceacf1d1cf42b06b13de7e34  package/axe.min.js"
 mv package/axe.min.js "$dir/axe.min.js"
 touch "$dir/axe-$version"
