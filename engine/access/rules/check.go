@@ -52,8 +52,13 @@ func compileErrorFrom(issues *cel.Issues, parsed *ast.AST) *fault.Error {
 // reword makes common CEL errors easier to understand. Other messages are only sanitized.
 func reword(e *cel.Error, parsed *ast.AST) string {
 	if name, ok := quotedAfter(e.Message, "undeclared reference to '"); ok {
-		if field := selectedField(e.ExprID, parsed); field != "" && len(fields(name)) > 0 {
-			return fmt.Sprintf("%s has no field %s; available fields: %s", name, sanitize(field), strings.Join(fields(name), ", "))
+		object, field, qualified := strings.Cut(name, ".") // CEL names the field only if it resembles a known one
+		if !qualified {
+			field = selectedField(e.ExprID, parsed)
+		}
+
+		if all := fields(object); field != "" && len(all) > 0 {
+			return fmt.Sprintf("%s has no field %s; available fields: %s", object, sanitize(field), strings.Join(all, ", "))
 		}
 		if all := fields(name); len(all) > 0 {
 			return fmt.Sprintf("%s is not a value; use one of its fields: %s", name, strings.Join(all, ", "))

@@ -366,7 +366,7 @@ func TestPoliciesAreChecked(t *testing.T) {
 			if !ok || f.Kind != fault.Malformed || c.field != "" && (len(f.Fields) != 1 || f.Fields[0].Name != c.field) {
 				t.Fatalf("got %v, want Malformed (field %q)", err, c.field)
 			}
-			if c.field == "expression" && name == "unknown name" && !strings.Contains(f.Fields[0].Detail, "1:") {
+			if c.field == "expression" && name == "unknown name" && !strings.Contains(f.Fields[0].Detail, "line 1, column ") {
 				t.Errorf("the detail does not say where: %s", f.Fields[0].Detail)
 			}
 			if n := w.Store.Writes.Load() - writes; n > 2 { // the user and the session of the test itself
