@@ -21,6 +21,29 @@ func usage(mask int32) ttlv.Value {
 	return ttlv.Value{Tag: kmip.TagCryptographicUsageMask, Value: mask}
 }
 
+// checkFields returns the fields that are present in a Check response.
+func checkFields(t *testing.T, response kmip.OperationPayload) (fields ttlv.Struct) {
+	t.Helper()
+	p, ok := response.(*payloads.CheckResponsePayload)
+	if !ok {
+		t.Fatalf("got the payload %T, want that of Check", response)
+	}
+
+	if p.UniqueIdentifier != "" {
+		fields = append(fields, ttlv.Value{Tag: kmip.TagUniqueIdentifier, Value: p.UniqueIdentifier})
+	}
+	if p.UsageLimitsCount != nil {
+		fields = append(fields, ttlv.Value{Tag: kmip.TagUsageLimitsCount, Value: *p.UsageLimitsCount})
+	}
+	if p.CryptographicUsageMask != 0 {
+		fields = append(fields, usage(int32(p.CryptographicUsageMask)))
+	}
+	if p.LeaseTime != nil {
+		fields = append(fields, ttlv.Value{Tag: kmip.TagLeaseTime, Value: *p.LeaseTime})
+	}
+	return fields
+}
+
 func TestCheck(t *testing.T) {
 	c := newClient(t, kmip.V1_4)
 	now := c.Clock.Now()
@@ -55,7 +78,7 @@ func TestCheck(t *testing.T) {
 			tt.want = fields{{Tag: kmip.TagUniqueIdentifier, Value: tt.id}}
 		}
 		got := c.send(c.message(check(tt.id, tt.request...)))[0]
-		if p, ok := got.ResponsePayload.(*kmip.UnknownPayload); !ok || got.ResultReason != tt.reason || !slices.Equal(p.Fields, tt.want) {
+		if got.ResultReason != tt.reason || !slices.Equal(checkFields(t, got.ResponsePayload), tt.want) {
 			t.Errorf("%s: got %+v and %v, want %v", name, got.ResponsePayload, got.Err(), tt.want)
 		}
 	}
