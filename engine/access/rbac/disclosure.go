@@ -11,11 +11,12 @@ const (
 	DisclosesPlaintext
 	// Rewraps returns another ciphertext of the same plaintext. Both fingerprints are recorded.
 	Rewraps
-	// DisclosesKey returns a key with which the caller can decrypt locally. No fingerprint names what it decrypts.
+	// DisclosesKey returns a key with which the caller can decrypt locally, or lets it use one freely. No fingerprint
+	// names what it decrypts.
 	DisclosesKey
 )
 
-// disclosures has a row for every crypto.* and transit.* action. No other action returns a context's keys or plaintext.
+// disclosures has a row for every crypto.*, transit.* and kmip.* action. No other action returns keys or decrypts with them.
 var disclosures = map[Action]Disclosure{
 	Decrypt:       DisclosesPlaintext,
 	DecryptBatch:  DisclosesPlaintext,
@@ -32,6 +33,11 @@ var disclosures = map[Action]Disclosure{
 	MessageKey:     DisclosesKey,
 	OpenMessageKey: DisclosesKey,
 	Agree:          DisclosesKey,
+
+	// A KMIP key has no context, but its ciphertexts look like those of a named key.
+	KMIPGet:     DisclosesKey,
+	KMIPDecrypt: DisclosesKey,
+	KMIPEncrypt: DisclosesKey, // in GCM, encryption with the caller's IV also decrypts
 
 	Encrypt:        NoDisclosure,
 	EncryptBatch:   NoDisclosure,
@@ -57,6 +63,16 @@ var disclosures = map[Action]Disclosure{
 	DeleteTransitKey:    NoDisclosure,
 	ReadTransitKey:      NoDisclosure,
 	ListTransitKeys:     NoDisclosure,
+
+	KMIPDescribe: NoDisclosure,
+	KMIPLocate:   NoDisclosure,
+	KMIPCreate:   NoDisclosure,
+	KMIPRegister: NoDisclosure,
+	KMIPRekey:    NoDisclosure,
+	KMIPUpdate:   NoDisclosure,
+	KMIPActivate: NoDisclosure,
+	KMIPRevoke:   NoDisclosure,
+	KMIPDestroy:  NoDisclosure,
 }
 
 // Disclosure returns what the action reveals if it succeeds.

@@ -11,7 +11,7 @@ import (
 func TestEveryKeyUseHasADisclosure(t *testing.T) {
 	for _, a := range All() {
 		family, _, _ := strings.Cut(string(a), ".")
-		usesKey := family == "crypto" || family == "transit" || ClassOf(a) != keys.ClassUnknown
+		usesKey := family == "crypto" || family == "transit" || family == "kmip" || ClassOf(a) != keys.ClassUnknown
 
 		if _, classified := disclosures[a]; usesKey && !classified {
 			t.Errorf("%s has no row in disclosures", a)

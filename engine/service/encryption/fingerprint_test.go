@@ -248,6 +248,19 @@ func TestFailuresRecordNoFingerprints(t *testing.T) {
 	}
 }
 
+// Output in the record of a failure means that a stream released plaintext.
+func TestFailedRangeRecordsNoOutput(t *testing.T) {
+	t.Parallel()
+	w := testbed.New(t)
+	frame := w.MustEncrypt(pii, "p", "").Ciphertext
+
+	in := &encryption.StreamRequest{Context: pii, Range: &encryption.ByteRange{From: 5, To: 6}}
+	records := w.Records(func() { _, _, _ = w.DecryptStream(in, frame) })
+	if len(records) != 1 || records[0].Result == audit.Success || records[0].Out != 0 {
+		t.Errorf("a range past the end recorded %+v", records)
+	}
+}
+
 func TestFinalizingStartsFingerprints(t *testing.T) {
 	t.Parallel()
 	w := testbed.New(t, testbed.AtProtocol(8))

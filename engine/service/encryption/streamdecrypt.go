@@ -257,6 +257,7 @@ func (s *Service) decryptUnsegmented(
 		}, r)
 		return err
 	})
+	r.Out = 0 // in the record of a failure, output means that a stream released plaintext
 	if err != nil {
 		return err
 	}
