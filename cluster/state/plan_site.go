@@ -53,7 +53,7 @@ func (b *Backup) CopyInto(empty *View, at int64, newScratch func() (Scratch, err
 	flushCounts()
 	b.copyAuditMemberships(txn, at)
 	b.startCountingLegacyUses(txn, at)
-	b.inheritFingerprints(txn, at)
+	b.restartFingerprints(txn, at)
 	insert(txn, tableHistory, b.history().forked(own.Now.History))
 	txn.Commit()
 

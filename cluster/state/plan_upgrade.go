@@ -58,19 +58,11 @@ func (b *Backup) startCountingLegacyUses(txn *memdb.Txn, at int64) {
 	amend(txn, tableCluster, cluster, func(c *entity.Cluster) { c.LegacyUsesSince = at })
 }
 
-// inheritFingerprints sets entity.Cluster.FingerprintsSince for a cluster that is rebuilt from another one's backup,
-// because its evidence can include that cluster's logs.
-func (b *Backup) inheritFingerprints(txn *memdb.Txn, at int64) {
+// restartFingerprints sets entity.Cluster.FingerprintsSince for a cluster that is rebuilt from another one's backup,
+// because its logs lack the reads that the other one served.
+func (b *Backup) restartFingerprints(txn *memdb.Txn, at int64) {
 	cluster := first[entity.Cluster](txn, tableCluster, indexID, "")
-	if !cluster.Since9() || cluster.ID == b.Cluster {
-		return
-	}
-
-	since := at
-	if lost := b.view.Cluster(); lost.Since9() && lost.FingerprintsSince != entity.UnknownTime {
-		since = lost.FingerprintsSince
-	}
-	if since > cluster.FingerprintsSince {
-		amend(txn, tableCluster, cluster, func(c *entity.Cluster) { c.FingerprintsSince = since })
+	if cluster.Since9() && cluster.ID != b.Cluster {
+		amend(txn, tableCluster, cluster, func(c *entity.Cluster) { c.FingerprintsSince = at })
 	}
 }

@@ -90,13 +90,13 @@ func TestRestoreInPlaceCountsAsAUseThatTheBackupLacks(t *testing.T) {
 	}
 }
 
-func TestSiteRestoreKeepsWhenFingerprintsBegan(t *testing.T) {
+func TestSiteRestoreRestartsFingerprints(t *testing.T) {
 	const now = 5000
 
 	for _, c := range []struct {
-		version     uint32
-		since, want int64
-	}{{8, 0, now}, {9, 0, 0}, {9, 70, 70}, {9, entity.UnknownTime, now}} {
+		version uint32
+		since   int64
+	}{{8, 0}, {9, 0}, {9, 70}, {9, entity.UnknownTime}} {
 		old, rebuilt := statetest.NewCluster(), statetest.NewCluster()
 		old.Cluster.CommandVersion, old.Cluster.FingerprintsSince = c.version, c.since
 		rebuilt.Cluster.CommandVersion, rebuilt.Cluster.ID = 9, old.Cluster.ID+"2"
@@ -107,7 +107,7 @@ func TestSiteRestoreKeepsWhenFingerprintsBegan(t *testing.T) {
 
 		backup := backupOf(lost)
 		backup.Cluster = old.Cluster.ID
-		if got := mustRestore(backup, NewView(empty, 1), now).Cluster().FingerprintsSince; got != c.want {
+		if got := mustRestore(backup, NewView(empty, 1), now).Cluster().FingerprintsSince; got != now {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}

@@ -81,7 +81,7 @@ type Cluster struct {
 	Approvers *Approvers `cbor:"42,keyasint,omitempty" since:"6"`
 	// Consents has at most one entry for each request and user, oldest first. Some may have expired.
 	Consents []Consent `cbor:"43,keyasint,omitempty" since:"6"`
-	// FingerprintsSince is when this cluster or a predecessor reached protocol version 9, from which its audit logs
+	// FingerprintsSince is when this cluster reached protocol version 9 or was restored, from which its audit logs
 	// record fingerprints and mark relaxed durability. It is 0 if they always did, and may be UnknownTime.
 	FingerprintsSince int64 `cbor:"50,keyasint,omitempty" since:"9"`
 }
