@@ -401,6 +401,9 @@ bench-python: deps build ## Compare the Python SDK's CPU time with hvac's, and c
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,hvac:python3-hvac,urllib3:python3-urllib3}
 	PYTHONPATH=api/python/src:api/python /usr/bin/python3 -B -m tests.bench_client bin/cryptoserved
 
+bench-reads: deps build ## Measure 'cryptoserve audit reads' with 1,000,000 rows and 20,000,000 records; needs 20 GB in TMPDIR
+	$(TEST) -run '^$$' -bench AuditReads -benchtime 1x -timeout 2h ./api/evidence -args $(BENCHFLAGS)
+
 bench-hsm: deps ## Measure startup, TLS handshakes and signing with an HSM that takes 20 ms per call
 	tools/dev/benchmarks.sh hsm
 

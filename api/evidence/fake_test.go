@@ -53,6 +53,7 @@ type node struct {
 	size int // target number of records
 	// expired is the number of records that attestations treat as removed by retention.
 	expired uint64
+	note    string // as attested for a removed node, whose log gets no more tallies
 	token   *ecdsa.PrivateKey
 	config  notary.Config
 	notary  *notary.Notary

@@ -294,6 +294,20 @@ func (s *changingSite) stopNode(id string) {
 	delete(s.nodes, id)
 }
 
+// resetMembers forces a new cluster, or promotes a standby.
+func (s *changingSite) resetMembers(survivor string) {
+	s.stopAllBut(survivor)
+	s.apply(command.ResetMembers{Survivor: survivor, At: time.Now().UnixMilli()})
+}
+
+// restore rebuilds the site from a backup.
+func (s *changingSite) restore() {
+	backup, err := state.NewBackup(s.view(), s.view().Cluster().ID, 1)
+	check(s.t, err)
+	s.stopAllBut("")
+	s.createCluster(backup)
+}
+
 // change applies a random membership change or outage.
 func (s *changingSite) change() {
 	time.Sleep(1500 * time.Millisecond)
@@ -309,14 +323,10 @@ func (s *changingSite) change() {
 		s.apply(command.RemoveMember{ID: id, At: now})
 	case kind == 2 && len(ids) > 1:
 		step = "force or promote"
-		s.stopAllBut(id)
-		s.apply(command.ResetMembers{Survivor: id, At: now})
+		s.resetMembers(id)
 	case kind == 3:
 		step = "restore"
-		backup, err := state.NewBackup(s.view(), s.view().Cluster().ID, 1)
-		check(s.t, err)
-		s.stopAllBut("")
-		s.createCluster(backup)
+		s.restore()
 	case kind == 4 && otherVoter:
 		step = "switch role"
 		s.apply(command.SetStandby{Members: []string{id}, Standby: s.view().Member(id).Primary(), At: now})

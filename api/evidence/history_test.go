@@ -33,8 +33,10 @@ func (a attesting) attest(ctx context.Context, from, to time.Time) (wire.AuditAt
 	for _, name := range names {
 		extent, err := a.nodes[name].log.Extent(ctx, from, to)
 		check(a.t, err)
-		check(a.t, a.nodes[name].log.Tally(ctx, time.Now()))
-		log := audit.AttestedLog{Node: name, Extent: extent}
+		log := audit.AttestedLog{Node: name, Extent: extent, Note: a.nodes[name].note}
+		if log.Note == "" {
+			check(a.t, a.nodes[name].log.Tally(ctx, time.Now()))
+		}
 		if n := a.nodes[name].expired; n > 0 {
 			log.First, log.Expired = n+1, true
 		}

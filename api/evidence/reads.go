@@ -160,7 +160,9 @@ func judge(scan *readScan, report *Report, table *Ciphertexts, matches *matches)
 	reasons := make([]Reason, len(table.origins))
 	for i, o := range table.origins {
 		reasons[i] = scan.known.whyForeign(o, othersAccounted)
-		assumesOrigin = assumesOrigin || reasons[i] == "" && o.keyID == ""
+		if reasons[i] == "" && o.keyID == "" {
+			assumesOrigin = true
+		}
 	}
 	if assumesOrigin {
 		summary.Limits = append(summary.Limits, limitHeaderless)

@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"cryptoserve/cluster/state/statetest"
 	"cryptoserve/engine/audit"
 )
 
@@ -62,6 +64,8 @@ func rewrap(at, old, rewrapped int) event {
 func streamStart(at, n int) event { return use(at, "decrypt-stream").of(n).ending(audit.Started, 0) }
 
 func streamCut(at int) event { return use(at, "decrypt-stream").ending(audit.Denied, 65536) }
+
+func streamEnd(at, n int) event { return use(at, "decrypt-stream").of(n) }
 
 func (e event) of(n int) event {
 	e.Fingerprints = audit.Released(fp(n))
@@ -177,6 +181,7 @@ func TestReadsAreAccountedFor(t *testing.T) {
 		e.Items = []audit.Item{{Fingerprints: audit.Rewrapped(fp(7), fp(1))}, {Fingerprints: audit.Rewrapped(fp(8), fp(2))}}
 	})
 	noKey := use(11, "message-key").with(func(e *event) { e.Resource = audit.NoMessageKey })
+	overtaken := func(e event) event { return e.with(func(e *event) { e.Time = e.Time.Add(-time.Millisecond) }) }
 	longStream := use(25, "decrypt-stream").of(1).with(func(e *event) { e.Latency = time.Hour })
 
 	for name, c := range map[string]struct {
@@ -186,6 +191,12 @@ func TestReadsAreAccountedFor(t *testing.T) {
 		"first and last":   {[]event{decrypt(10, 1), decrypt(12, 1), decrypt(19, 1)}, "read 10-19, not read", "3, of which 0 unmatched"},
 		"outside":          {[]event{decrypt(9, 1), use(15, "encrypt"), decrypt(20, 2), decrypt(21, 7)}, none, ""},
 		"clock steps":      {[]event{use(11, "encrypt"), decrypt(2, 1), decrypt(40, 2), use(12, "encrypt")}, "read 2-2, read 40-40", ""},
+		"set back in it":   {[]event{use(11, "encrypt"), decrypt(2, 1), use(25, "encrypt")}, "read 2-2, not read", ""},
+		"set back into it": {[]event{decrypt(40, 1), use(12, "encrypt")}, "read 40-40, not read", ""},
+		"set back across":  {[]event{decrypt(40, 1), decrypt(2, 2)}, "read 40-40, read 2-2", ""},
+		"set back nearby":  {[]event{use(5, "encrypt"), decrypt(2, 1), decrypt(40, 2), use(25, "encrypt")}, "read 2-2, read 40-40", ""},
+		"set back far off": {[]event{use(5, "encrypt"), decrypt(2, 1), decrypt(7, 1), decrypt(25, 2), decrypt(40, 2), decrypt(30, 2)}, none, ""},
+		"concurrent":       {[]event{use(5, "encrypt"), overtaken(decrypt(5, 1)), decrypt(25, 2), overtaken(use(25, "encrypt"))}, none, ""},
 		"other subject":    {[]event{decrypt(11, 1).by("app_other"), decrypt(11, 7).by("app_other")}, none, ""},
 		"denied":           {[]event{use(11, "decrypt").ending(audit.Denied, 0), use(11, "message-key").ending(audit.Denied, 0)}, none, ""},
 		"batch":            {[]event{batch}, "read 11-11, not read", "1, of which 0"},
@@ -204,7 +215,11 @@ func TestReadsAreAccountedFor(t *testing.T) {
 		"future action":    {[]event{use(11, "unheard-of")}, unproven, "crypto.unheard-of"},
 		"harmless keys":    {[]event{noKey, use(11, "message-key").by("app_other"), use(11, "agree").in(hospital, "pay")}, none, ""},
 		"truncated stream": {[]event{streamStart(11, 1), streamCut(12)}, "read 11-11, not read", "1, of which 0"},
-		"ended stream":     {[]event{streamStart(2, 1), streamCut(3), streamStart(4, 2), use(5, "decrypt-stream").of(2)}, none, ""},
+		"ended stream":     {[]event{streamStart(4, 2), streamEnd(5, 2)}, none, ""},
+		"cut before":       {[]event{streamStart(2, 1), streamCut(3)}, "read 2-2, not read", ""},
+		"cut and unknown":  {[]event{streamStart(2, 7), streamCut(3)}, unproven, "include 1 from streams that started before"},
+		"one of two ends":  {[]event{streamStart(2, 1), streamStart(3, 1), streamEnd(4, 1)}, "read 2-2, not read", ""},
+		"end is set back":  {[]event{streamStart(4, 1), streamEnd(2, 1)}, "read 4-4, not read", ""},
 		"spanning stream":  {[]event{streamStart(2, 1), streamCut(30), streamStart(31, 2)}, "read 2-2, not read", ""},
 		"endless stream":   {[]event{streamStart(2, 1)}, "read 2-2, not read", ""},
 		"same request ID":  {[]event{streamStart(2, 1), streamStart(3, 2), streamCut(4)}, "read 2-2, read 3-3", ""},
@@ -251,6 +266,84 @@ func TestValuesThatMayBelongElsewhere(t *testing.T) {
 	a.log("node-1", decrypt(13, 99).in(hospital, "pay"))
 	dir = a.exportAs(hospital, Export{})
 	expectRows(t, dir, a.query(), table, common+"headerless, headerless", "2 headerless")
+}
+
+// A KMIP ciphertext looks like that of a named key, and KMIP records have neither a context nor a fingerprint.
+func TestKMIPValuesAreUnknown(t *testing.T) {
+	t.Parallel()
+
+	for _, action := range []string{"kmip.decrypt", "kmip.encrypt", "kmip.get", "kmip.unheard-of"} {
+		kmip := use(11, "").in(hospital, "").with(func(e *event) { e.Action = action })
+		a := newIncident(t, use(1, "key-encrypt"), kmip)
+		dir := a.exportAs(hospital, Export{})
+		expectRows(t, dir, a.query(), tableOf("a", bare(1), "b", value(2)), "headerless, not read", "KMIP")
+	}
+}
+
+// The archive of a node that crashed and was removed lacks the records that it had not signed.
+func TestUnsignedRecordsOfARemovedNode(t *testing.T) {
+	t.Parallel()
+
+	for last, want := range map[int]string{2: "unproven", 15: "unproven", 25: "not read"} {
+		a := newRecordingSite(t, "node-1", "node-2")
+		a.log("node-1", decrypt(11, 1))
+		a.log("node-2", use(last, "encrypt"))
+		a.nodes["node-2"].note = "the node was removed"
+
+		dir := a.exportAs(hospital, Export{})
+		expectRows(t, dir, a.query(), twoRows(), "read 11-11, "+want, "")
+	}
+}
+
+// The lost logs can have a read in the period, or a message key from any earlier time.
+func TestRecoveryHidesNoReads(t *testing.T) {
+	t.Parallel()
+
+	for name, recoverSite := range map[string]func(s *changingSite, survivor string){
+		"site restore":     func(s *changingSite, _ string) { s.restore() },
+		"force or promote": (*changingSite).resetMembers,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newChangingSite(t, 1)
+				s.fingerprintsSince = new(time.Time)
+				s.join(true)
+				survivor := statetest.JoinNodeID(s.created)
+
+				// interval logs an encryption on every node, and returns a period around it.
+				interval := func() Period {
+					from := time.Now()
+					time.Sleep(2 * time.Second)
+					for node := range s.nodes {
+						attesting{s.fakeAppliance, t}.log(node, use(0, "encrypt").with(func(e *event) { e.Time = time.Now() }))
+					}
+					time.Sleep(2 * time.Second)
+					synctest.Wait()
+					return Period{from, time.Now()}
+				}
+				expect := func(e Export, period Period, rows, summary string) {
+					dir := t.TempDir()
+					_, err := Write(t.Context(), s, dir, e)
+					check(t, err)
+					policy, err := s.AuditPolicy(t.Context())
+					check(t, err)
+					q := ReadsQuery{Policy: policy, Context: "pii", Subject: thief, Period: period}
+					expectRows(t, dir, q, tableOf("a", value(1)), rows, summary)
+				}
+
+				before := interval()
+				recoverSite(s, survivor)
+				interval()
+				after := interval()
+
+				lostNode := statetest.JoinNodeID(1)
+				expect(Export{}, before, "unproven", lostNode)
+				expect(Export{From: before.From}, before, "unproven", lostNode)
+				expect(Export{}, after, "unproven", lostNode)
+				expect(Export{From: after.From}, after, "not read", "evidence:  verified, from "+formatTime(after.From))
+			})
+		})
+	}
 }
 
 func TestReadsNeedCompleteEvidence(t *testing.T) {

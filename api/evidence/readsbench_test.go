@@ -1,64 +1,58 @@
+//go:build linux
+
 package evidence
 
 import (
-	"encoding/json"
+	"bufio"
+	"encoding/base64"
 	"flag"
 	"fmt"
-	"io"
+	"os"
+	"os/exec"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
+	"strings"
+	"syscall"
 	"testing"
-	"time"
 
 	"cryptoserve/engine/audit"
 )
 
-var benchRows = flag.Int("rows", 20_000, "how many rows the table of BenchmarkFindReads has; the log has 20 records per row")
+var (
+	benchRows = flag.Int("rows", 1_000_000, "table size for BenchmarkAuditReads; the log has 20 records per row")
+	benchCLI  = flag.String("cli", "../../bin/cryptoserve", "the program that BenchmarkAuditReads measures")
+)
 
-// BenchmarkFindReads reports the peak memory that the Go runtime holds, from reading the table to the last result. With
-// -rows 1000000, each case needs 20 GB in TMPDIR.
-func BenchmarkFindReads(b *testing.B) {
+// BenchmarkAuditReads measures the process of 'cryptoserve audit reads'. At the default size, each case needs 20 GB in
+// TMPDIR. Reads take the most temporary space, and rewraps the most memory.
+func BenchmarkAuditReads(b *testing.B) {
 	rows := *benchRows
+	records := 20 * rows
+
 	for _, c := range []struct {
 		name   string
 		record func(i int) event
 		read   int
 	}{
-		{"own", func(i int) event { return decrypt(11, i%rows) }, rows},
-		{"unmatched", func(i int) event { return decrypt(11, rows+i) }, 0},
-		{"others", func(i int) event { return decrypt(11, i%rows).by("app_other") }, 0},
+		{"decryptions", func(i int) event { return decrypt(11, i%(rows/2)) }, rows / 2},
 		{"rewraps", func(i int) event { return rewrap(11, i, rows+i) }, 0},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			dir, q := writeLargeEvidence(b, 20*rows, c.record)
-			peak := watchMemory()
+			dir := b.TempDir()
+			writeLargeEvidence(b, dir, records, c.record)
+			writeLargeTable(b, dir, rows)
+			want := fmt.Sprintf("%d read, %d not read, 0 unknown", c.read, rows-c.read)
 
 			for b.Loop() {
-				table := new(Ciphertexts)
-				for i := range rows {
-					table.Add(fmt.Sprintf("%036d", i), []byte(value(i))) // as long as a UUID
-				}
-
-				reads, err := FindReads(dir, q, table)
-				check(b, err)
-				if s := reads.Summary; s.Read != c.read || (s.Unknown > 0) != (c.name == "unmatched") {
-					b.Fatal(s.String())
-				}
-
-				for row := range reads.Rows() {
-					check(b, json.NewEncoder(io.Discard).Encode(row))
-				}
+				used := runAuditReads(b, dir, want)
+				b.ReportMetric(float64(used.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e6, "peak-RSS-MB")
+				b.ReportMetric((used.UserTime() + used.SystemTime()).Seconds(), "CPU-s")
 			}
-
-			b.ReportMetric(float64(peak())/1e6, "peak-MB")
-			b.ReportMetric(float64(20*rows*b.N)/b.Elapsed().Seconds(), "records/s")
 		})
 	}
 }
 
-func writeLargeEvidence(b *testing.B, records int, record func(i int) event) (string, ReadsQuery) {
+func writeLargeEvidence(b *testing.B, dir string, records int, record func(i int) event) {
 	a := newRecordingSite(b, "node-1")
 	a.nodes["node-1"].replaceLog(b, audit.Config{Durability: audit.Relaxed, Tallies: true, Unmarked: true})
 
@@ -70,37 +64,37 @@ func writeLargeEvidence(b *testing.B, records int, record func(i int) event) (st
 		}
 	}
 
-	dir := filepath.Join(b.TempDir(), "export")
-	_, err := Write(b.Context(), a, dir, Export{})
+	_, err := Write(b.Context(), a, filepath.Join(dir, "evidence"), Export{})
 	check(b, err)
-	return dir, a.query()
+	check(b, os.WriteFile(filepath.Join(dir, "policy"), a.query().Policy, 0o600))
 }
 
-// watchMemory samples memory use until the returned function is called, which returns the peak in bytes.
-func watchMemory() func() uint64 {
-	runtime.GC()
-	debug.FreeOSMemory()
+func writeLargeTable(b *testing.B, dir string, rows int) {
+	file, err := os.Create(filepath.Join(dir, "rows.csv"))
+	check(b, err)
 
-	stop := make(chan struct{})
-	result := make(chan uint64)
-	go func() {
-		samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-		var peak uint64
-		for {
-			metrics.Read(samples)
-			peak = max(peak, samples[0].Value.Uint64()-samples[1].Value.Uint64())
-
-			select {
-			case <-stop:
-				result <- peak
-				return
-			case <-time.After(10 * time.Millisecond):
-			}
-		}
-	}()
-
-	return func() uint64 {
-		close(stop)
-		return <-result
+	out := bufio.NewWriter(file)
+	for i := range rows {
+		ciphertext := base64.StdEncoding.EncodeToString([]byte(value(i)))
+		_, _ = fmt.Fprintf(out, "%036d,%s\n", i, ciphertext) // the ID is as long as a UUID; Flush reports errors
 	}
+	check(b, out.Flush())
+	check(b, file.Close())
+}
+
+func runAuditReads(b *testing.B, dir, wantInSummary string) *os.ProcessState {
+	// A child's peak starts at that of its parent, so reset this one's. See proc_pid_clear_refs(5).
+	debug.FreeOSMemory()
+	check(b, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0))
+
+	var summary strings.Builder
+	cmd := exec.CommandContext(b.Context(), *benchCLI, "audit", "reads", filepath.Join(dir, "evidence"),
+		"--policy", filepath.Join(dir, "policy"), "--rows", filepath.Join(dir, "rows.csv"),
+		"--context", "pii", "--subject", thief, "--from", formatTime(incident.From), "--to", formatTime(incident.To))
+	cmd.Stderr = &summary
+
+	if err := cmd.Run(); err != nil || !strings.Contains(summary.String(), wantInSummary) {
+		b.Fatalf("want %q, got %v and:\n%s", wantInSummary, err, &summary)
+	}
+	return cmd.ProcessState
 }

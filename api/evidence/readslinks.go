@@ -17,11 +17,12 @@ import (
 // read is one release of plaintext to the subject.
 type read struct {
 	fingerprint audit.Fingerprint
-	at          int64 // Unix nanoseconds
-	sequence    uint64
+	at          int64  // Unix nanoseconds
+	first, last uint64 // sequence numbers of the records between which it happened
 	log         uint32 // index of the log
 	identified  bool   // the record has a fingerprint
 	inContext   bool
+	earlier     bool // it is a stream that started before the period, and has no known end
 }
 
 // of returns r with the fingerprint of a release of plaintext, if there is one.
@@ -33,37 +34,34 @@ func (r read) of(fingerprints audit.Fingerprints) read {
 	return r
 }
 
-// inPeriod returns r such that it counts wherever its record is in the log.
-func (r read) inPeriod() read {
-	r.sequence = 0
-	return r
-}
-
 // Spooled entries, with integers in little-endian order:
 //
 //	mention: fingerprint (8) || element (4)
-//	read:    fingerprint (8) || at (8) || sequence (8) || log (4) || identified (1) || inContext (1)
+//	read:    fingerprint (8) || at (8) || first (8) || last (8) || log (4) || identified (1) || inContext (1) || earlier (1)
 const (
 	mentionBytes = 12
-	readBytes    = 30
+	readBytes    = 39
 )
 
 func (r *read) appendTo(b []byte) []byte {
 	b = append(b, r.fingerprint[:]...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.at)) // #nosec G115 -- decodeRead converts it back
-	b = binary.LittleEndian.AppendUint64(b, r.sequence)
+	b = binary.LittleEndian.AppendUint64(b, r.first)
+	b = binary.LittleEndian.AppendUint64(b, r.last)
 	b = binary.LittleEndian.AppendUint32(b, r.log)
-	return append(b, byteOf(r.identified), byteOf(r.inContext))
+	return append(b, byteOf(r.identified), byteOf(r.inContext), byteOf(r.earlier))
 }
 
 func decodeRead(b []byte) read {
 	return read{
 		fingerprint: audit.Fingerprint(b),
 		at:          int64(binary.LittleEndian.Uint64(b[8:])), // #nosec G115 -- see appendTo
-		sequence:    binary.LittleEndian.Uint64(b[16:]),
-		log:         binary.LittleEndian.Uint32(b[24:]),
-		identified:  b[28] != 0,
-		inContext:   b[29] != 0,
+		first:       binary.LittleEndian.Uint64(b[16:]),
+		last:        binary.LittleEndian.Uint64(b[24:]),
+		log:         binary.LittleEndian.Uint32(b[32:]),
+		identified:  b[36] != 0,
+		inContext:   b[37] != 0,
+		earlier:     b[38] != 0,
 	}
 }
 
@@ -96,6 +94,7 @@ type matches struct {
 	times []readTimes // by value
 
 	reads, unmatched   uint64 // in the context
+	unmatchedEarlier   uint64 // of those; see read.earlier
 	unmatchedElsewhere uint64
 }
 
@@ -187,6 +186,9 @@ func (m *matches) count(r *read, matched bool) {
 	case matched:
 	case r.inContext:
 		m.unmatched++
+		if r.earlier {
+			m.unmatchedEarlier++
+		}
 	default:
 		m.unmatchedElsewhere++
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"cryptoserve/engine/enginetest/testbed"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/encryption"
+	"cryptoserve/engine/usecase"
 )
 
 func TestMain(m *testing.M) { testbed.Main(m) }
@@ -140,27 +142,40 @@ const (
 	rewrittenRow
 	messageKey
 	openStream
+	falselyEndedStream
+	clockBehind
+	clockAhead
 	rewrappedCopy // and all greater values
 )
 
 // startPeriod starts the period, in which the subject reads one more row through the round's hazard.
 func (b *breach) startPeriod() {
 	b.period.From = b.now.Add(90 * time.Second) // between the two records of a stream
+	if b.hazard == falselyEndedStream {
+		b.period.From = b.period.From.Add(time.Minute) // after the failed request
+	}
 	b.period.To = b.period.From.Add(time.Duration(5+b.rng.IntN(breachSteps)) * time.Minute)
 
 	stored := b.MustEncrypt(breachContext, "target", "").Ciphertext
-	if b.hazard == openStream {
+	if b.hazard == openStream || b.hazard == falselyEndedStream {
 		stored = b.EncryptStream(breachContext, make([]byte, 70_000), "")
-	}
-	b.recorded.take()
-	if b.hazard != openStream {
+	} else {
 		b.now = b.now.Add(time.Minute)
 	}
+	b.recorded.take()
 
 	var err error
+	var trouble nodeTrouble
 	switch service := b.Engine.Encryption; b.hazard {
 	case lostRecord:
 		_, err = b.Decrypt(breachContext, stored, "")
+		trouble.crashes = true
+	case clockBehind:
+		_, err = b.Decrypt(breachContext, stored, "")
+		trouble.clockStep = -clockStep
+	case clockAhead:
+		_, err = b.Decrypt(breachContext, stored, "")
+		trouble.clockStep = clockStep
 	case rewrittenRow:
 		_, err = b.Decrypt(breachContext, stored, "")
 		stored = b.MustEncrypt(breachContext, "target again", "").Ciphertext
@@ -168,7 +183,10 @@ func (b *breach) startPeriod() {
 		in := &encryption.MessageKeyRequest{Context: breachContext, Head: testbed.HeadOf(stored)}
 		_, err = service.OpenMessageKey(b.t.Context(), b.Call(), in)
 	case openStream:
-		b.readStream(b.App, stored, true)
+		b.readStream(b.Call(), stored, true, func() {})
+	case falselyEndedStream:
+		b.readStream(b.Call(), stored, true, func() { b.readRange(b.Call(), b.stolen(), true) })
+		trouble.crashes = true
 	default:
 		copied, rewrapErr := service.Rewrap(b.t.Context(), b.Call(), &encryption.RewrapRequest{Context: breachContext, Ciphertext: stored})
 		check(b.t, rewrapErr)
@@ -176,7 +194,7 @@ func (b *breach) startPeriod() {
 	}
 	check(b.t, err)
 
-	b.distribute("hazard", "node-2", b.hazard == lostRecord)
+	b.distribute("hazard", "node-2", trouble)
 	b.table.Add("target", stored)
 	b.received["target"] = true
 }
@@ -208,8 +226,13 @@ func (b *breach) step() {
 		app = b.other
 	}
 
+	trouble := nodeTrouble{crashes: b.rng.IntN(3) == 0}
+	if b.rng.IntN(10) == 0 {
+		trouble.clockStep = []time.Duration{-clockStep, clockStep}[b.rng.IntN(2)]
+	}
+
 	name, plaintexts := b.request(app)
-	began, ended := b.distribute(name, fmt.Sprint("node-", 1+b.rng.IntN(3)), b.rng.IntN(3) == 0)
+	began, ended := b.distribute(name, fmt.Sprint("node-", 1+b.rng.IntN(3)), trouble)
 
 	overlaps := began.Before(b.period.To) && !ended.Before(b.period.From)
 	keptKey := name == "message key" && began.Before(b.period.To)
@@ -223,6 +246,7 @@ func (b *breach) step() {
 
 func (b *breach) request(app *entity.Application) (name string, plaintexts [][]byte) {
 	ctx, call, service := b.t.Context(), b.ApplicationCall(app), b.Engine.Encryption
+	call.RequestID = fmt.Sprint("request-", b.rng.IntN(2))
 	row := 2 + b.rng.IntN(breachRows-2)
 
 	switch n := b.rng.IntN(100); {
@@ -234,7 +258,7 @@ func (b *breach) request(app *entity.Application) (name string, plaintexts [][]b
 		out, err := service.DecryptBatch(ctx, call, b.stolenItems())
 		check(b.t, err)
 		return "batch", [][]byte{out.Items[0].Data, out.Items[2].Data}
-	case n < 55:
+	case n < 50:
 		out, err := service.Rewrap(ctx, call, &encryption.RewrapRequest{Context: breachContext, Ciphertext: b.current[row]})
 		check(b.t, err)
 		b.loot = append(b.loot, out.Ciphertext)
@@ -242,20 +266,22 @@ func (b *breach) request(app *entity.Application) (name string, plaintexts [][]b
 			b.current[row] = out.Ciphertext
 		}
 		return "rewrap", nil
-	case n < 70:
+	case n < 60:
 		out, err := service.RewrapBatch(ctx, call, b.stolenItems())
 		check(b.t, err)
 		b.loot = append(b.loot, out.Items[0].Data, out.Items[2].Data)
 		return "rewrap batch", nil
-	case n < 80:
+	case n < 70:
 		row = b.rng.IntN(breachRows)
 		if b.rng.IntN(10) > 0 { // a backup has the earlier value
 			b.table.Add(fmt.Sprint(row), b.current[row])
 		}
 		b.write(row)
 		return "rewrite", nil
+	case n < 85:
+		return "stream", [][]byte{b.readStream(call, b.current[b.rng.IntN(3)], b.rng.IntN(2) == 0, func() {})}
 	case n < 99:
-		return "stream", [][]byte{b.readStream(app, b.current[b.rng.IntN(3)], b.rng.IntN(2) == 0)}
+		return "range", [][]byte{b.readRange(call, b.current[b.rng.IntN(4)], b.rng.IntN(2) == 0)}
 	default:
 		in := &encryption.MessageKeyRequest{Context: breachContext, Head: testbed.HeadOf(b.current[row])}
 		_, err := service.OpenMessageKey(ctx, call, in)
@@ -264,37 +290,76 @@ func (b *breach) request(app *entity.Application) (name string, plaintexts [][]b
 	}
 }
 
-// readStream returns what a stream releases.
-func (b *breach) readStream(app *entity.Application, ciphertext []byte, truncated bool) []byte {
+// readStream returns what a stream releases. It calls a function before the first byte.
+func (b *breach) readStream(call *usecase.Call, ciphertext []byte, truncated bool, meanwhile func()) []byte {
 	if truncated {
 		ciphertext = ciphertext[:len(ciphertext)-20]
 	}
 
 	var out bytes.Buffer
 	in := &encryption.StreamRequest{Context: breachContext, Length: -1}
-	begin := testbed.BeginInto(&out, new(encryption.StreamInfo))
-	err := b.Engine.Encryption.DecryptStream(b.t.Context(), b.ApplicationCall(app), in, bytes.NewReader(ciphertext), begin)
+	begin := func(encryption.StreamInfo) (io.Writer, error) {
+		meanwhile()
+		return &out, nil
+	}
+
+	err := b.Engine.Encryption.DecryptStream(b.t.Context(), call, in, bytes.NewReader(ciphertext), begin)
 	if (err != nil) != truncated {
 		b.t.Fatalf("truncated: %t, error: %v", truncated, err)
 	}
 	return out.Bytes()
 }
 
-// distribute logs a request's records on a node, a minute apart, and returns the times of the first and the last.
-func (b *breach) distribute(name, node string, crashes bool) (began, ended time.Time) {
-	b.steps = append(b.steps, fmt.Sprintf("%s on %s after %s", name, node, b.now.Format(time.TimeOnly)))
+// readRange requests the row ID at the start of a plaintext, or bytes past its end.
+func (b *breach) readRange(call *usecase.Call, ciphertext []byte, pastEnd bool) []byte {
+	wanted := encryption.ByteRange{To: 3}
+	if pastEnd {
+		wanted = encryption.ByteRange{From: 100_000, To: 100_003}
+	}
+
+	var out bytes.Buffer
+	in := &encryption.StreamRequest{Context: breachContext, Length: int64(len(ciphertext)), Range: &wanted}
+	begin := testbed.BeginInto(&out, new(encryption.StreamInfo))
+
+	err := b.Engine.Encryption.DecryptStream(b.t.Context(), call, in, bytes.NewReader(ciphertext), begin)
+	if (err != nil) != pastEnd {
+		b.t.Fatalf("past the end: %t, error: %v", pastEnd, err)
+	}
+	return out.Bytes()
+}
+
+// nodeTrouble is what happens to the node that serves a request.
+type nodeTrouble struct {
+	crashes   bool
+	clockStep time.Duration // the clock is wrong by this much, and right for the records before and after the request
+}
+
+// clockStep is longer than any round.
+const clockStep = 10 * time.Hour
+
+// distribute logs a request's records on a node, a minute apart, and returns the true times of the first and the last.
+func (b *breach) distribute(name, node string, trouble nodeTrouble) (began, ended time.Time) {
+	b.steps = append(b.steps, fmt.Sprintf("%s on %s after %s with %+v", name, node, b.now.Format(time.TimeOnly), trouble))
+	logUnrelated := func() {
+		b.site.log(node, event{Time: b.now, Tenant: b.Tenant, Action: "crypto.random", Result: audit.Success})
+	}
+
+	if trouble.clockStep != 0 {
+		logUnrelated()
+		defer logUnrelated()
+	}
 
 	began = b.now.Add(time.Minute)
 	records := b.recorded.take()
 	for i, record := range records {
 		b.now = b.now.Add(time.Minute)
-		record.Time = b.now
-		cutsStream := i > 0 && records[i-1].Result == audit.Started
+		record.Time = b.now.Add(trouble.clockStep)
+		endsStream := i == len(records)-1 && records[0].Result == audit.Started
 
 		switch {
-		case crashes && node == b.relaxed: // the record is lost after another one has marked its second
-			b.site.log(node, event{Time: b.now, Action: "crypto.random", Result: audit.Success})
-		case crashes && cutsStream:
+		case trouble.crashes && node == b.relaxed: // the record is lost after another one has marked its second
+			logUnrelated()
+		case trouble.crashes && endsStream:
 		default:
 			b.site.log(node, event(record))
 		}

@@ -24,28 +24,20 @@ type readScan struct {
 	links       linker
 
 	keyRecord    string // the first record that gave the subject a key of the context, described
-	keyElsewhere bool   // the subject obtained a key of another context
-	relaxed      []relaxedLog
+	keyElsewhere bool   // the subject obtained a key of another context, or used one through KMIP
 
-	log logScan
-	// periodEnds has, for each finished log, the sequence number of its last record with a time in the period, or 0.
-	periodEnds []uint64
+	log  logScan   // the log that is being read
+	logs []logScan // the finished ones, in the order of Report.Logs
 }
 
-// logScan is the state of the log that is being read.
+// logScan is what a readScan knows about one log.
 type logScan struct {
-	reached   bool   // a record had a time at or after the start of the period
-	periodEnd uint64 // the latest record with a time in the period, or 0
+	period, seconds periodBounds // of the query's period, and of readScan.seconds
 
 	streams map[streamKey]*openStreams
-	relaxed relaxedLog // the first marker
-}
 
-// relaxedLog is a tally that marks relaxed audit.
-type relaxedLog struct {
-	node     string
-	at       time.Time
-	sequence uint64
+	relaxed   uint64 // sequence number of the first marker of relaxed audit, or 0
+	relaxedAt time.Time
 }
 
 func newReadScan(q *ReadsQuery, of subject) *readScan {
@@ -55,7 +47,14 @@ func newReadScan(q *ReadsQuery, of subject) *readScan {
 		seconds: Period{q.Period.From.Truncate(time.Second), end},
 	}
 	s.known = newKnownNames(q, s.family)
+	s.startLog()
 	return s
+}
+
+func (s *readScan) startLog() {
+	s.log = logScan{
+		period: newPeriodBounds(s.query.Period), seconds: newPeriodBounds(s.seconds), streams: map[streamKey]*openStreams{},
+	}
 }
 
 // asideBytes is the length of what precedes the first name of a transit key that was set aside.
@@ -85,7 +84,8 @@ func disclosureOf(action []byte) rbac.Disclosure {
 	}
 
 	name := string(action)
-	usesKey := strings.HasPrefix(name, "crypto.") || strings.HasPrefix(name, "transit.")
+	family, _, _ := strings.Cut(name, ".")
+	usesKey := family == "crypto" || family == "transit" || family == "kmip"
 	if usesKey && !audit.IsValuesAction(name) {
 		return rbac.DisclosesKey
 	}
@@ -110,7 +110,8 @@ func (s *readScan) record(line *audit.Line, text []byte) error {
 	if err := at.UnmarshalText(line.Time); err != nil {
 		at = s.query.Period.From // no node writes such a time; count the record rather than drop it
 	}
-	s.advance(line, at)
+	s.log.period.add(line.Sequence, at)
+	s.log.seconds.add(line.Sequence, at)
 
 	if string(line.Action) == string(rbac.TallyAudit) {
 		s.noteTally(line, at)
@@ -139,45 +140,16 @@ func (s *readScan) record(line *audit.Line, text []byte) error {
 	return s.links.err()
 }
 
-// advance tracks where the period starts and ends in the current log.
-func (s *readScan) advance(line *audit.Line, at time.Time) {
-	if at.Before(s.query.Period.From) {
-		return
-	}
-
-	if !s.log.reached {
-		s.log.reached = true
-		s.addOpenStreams()
-	}
-	if at.Before(s.query.Period.To) {
-		s.log.periodEnd = line.Sequence
-	}
-}
-
 func (s *readScan) endLog() {
-	if !s.log.reached {
-		s.addOpenStreams()
-	}
-
-	// A marker before the period counts too: the record of a message key or of a stream's start may have been lost.
-	marker := s.log.relaxed
-	if marker.sequence > 0 && (marker.at.Before(s.seconds.To) || marker.sequence <= s.log.periodEnd) {
-		s.relaxed = append(s.relaxed, marker)
-	}
-
-	s.periodEnds = append(s.periodEnds, s.log.periodEnd)
-	s.log = logScan{}
+	s.addOpenStreams()
+	s.logs = append(s.logs, s.log)
+	s.startLog()
 }
 
-// noteTally keeps the log's first marker of relaxed audit, or a later one that precedes the end of the period.
 func (s *readScan) noteTally(line *audit.Line, at time.Time) {
-	if string(line.Cause) != audit.CauseRelaxed {
-		return
-	}
-
-	first := s.log.relaxed
-	if first.sequence == 0 || at.Before(s.seconds.To) && !first.at.Before(s.seconds.To) {
-		s.log.relaxed = relaxedLog{line.Node, at, line.Sequence}
+	if s.log.relaxed == 0 && string(line.Cause) == audit.CauseRelaxed {
+		s.log.relaxed = line.Sequence
+		s.log.relaxedAt = at
 	}
 }
 
@@ -205,14 +177,14 @@ func (s *readScan) addRewraps(line *audit.Line) {
 
 // newRead returns the read that a record describes, without fingerprint.
 func (s *readScan) newRead(line *audit.Line, at time.Time, inContext bool) read {
-	log := uint32(len(s.periodEnds)) // #nosec G115 -- the number of nodes
-	return read{at: at.UnixNano(), log: log, sequence: line.Sequence, inContext: inContext}
+	log := uint32(len(s.logs)) // #nosec G115 -- the number of nodes
+	return read{at: at.UnixNano(), log: log, first: line.Sequence, last: line.Sequence, inContext: inContext}
 }
 
-// addReads adds the successful operations of a record, unless it precedes the period.
+// addReads adds the successful operations of a record.
 func (s *readScan) addReads(line *audit.Line, r read) {
-	if s.log.periodEnd == 0 {
-		return
+	if r.last <= s.log.period.before {
+		return // saves space; it would not count
 	}
 
 	for operation := range line.Operations() {
@@ -222,6 +194,5 @@ func (s *readScan) addReads(line *audit.Line, r read) {
 	}
 }
 
-// counts reports whether a read belongs to the period. A clock can step, so that includes every record up to the last one
-// with a time in the period.
-func (s *readScan) counts(r *read) bool { return r.sequence <= s.periodEnds[r.log] }
+// counts reports whether a read may have been in the period.
+func (s *readScan) counts(r *read) bool { return s.logs[r.log].period.overlaps(r.first, r.last) }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Reason says why a row's status is unknown.
@@ -27,14 +28,15 @@ var reasonTexts = map[Reason]string{
 	ReasonOtherContext: "a value belongs to another context; run the command for that context",
 	ReasonUnknownKey: "the evidence does not know a value's key version, which may be another cluster's; use an " +
 		"evidence pack from 'cryptoserve audit report', which lists all versions, or that cluster's evidence",
-	ReasonHeaderless: "a value does not name its context, and the subject has unmatched reads or a key in another " +
-		"context; add the values of the other contexts",
+	ReasonHeaderless: "a value does not name its context, and the subject used KMIP keys, or has a key or unmatched " +
+		"reads in another context; for unmatched reads, add the values of the other contexts",
 }
 
 // readLimits is what no audit log can show.
 var readLimits = []string{
 	"decryption with keys that exist elsewhere, such as imported keys",
-	"keys that were obtained, and streams that were started, before the evidence begins",
+	"keys that were obtained before the evidence begins",
+	"streams that were started before the evidence or its fingerprints begin",
 	"reads from a restored copy of the cluster",
 	"guesses that were confirmed through blind indexes or convergent encryption",
 	"plaintext that was copied, whether to another row, a cache or a log, or by another subject",
@@ -50,6 +52,9 @@ type ReadsSummary struct {
 	Period  Period `json:"period"`
 	// Evidence is the verdict of verification: Verified or Incomplete.
 	Evidence Verdict `json:"evidence"`
+	// EvidenceFrom and EvidenceTo are the exported period. A zero time is an open end.
+	EvidenceFrom time.Time `json:"evidence_from,omitzero"`
+	EvidenceTo   time.Time `json:"evidence_to,omitzero"`
 
 	// Reads counts the subject's reads in the context and period, and Unmatched those that match no value of the table.
 	Reads     uint64 `json:"reads"`
@@ -70,10 +75,12 @@ type ReadsSummary struct {
 func summarize(scan *readScan, report *Report, m *matches) ReadsSummary {
 	s := ReadsSummary{
 		Subject: scan.subject.id, Tenant: scan.subject.tenant, Context: scan.query.Context, Period: scan.query.Period,
-		Evidence: report.Verdict, Reads: m.reads, Unmatched: m.unmatched,
+		Evidence: report.Verdict, EvidenceFrom: report.Manifest.From, EvidenceTo: report.Manifest.To,
+		Reads: m.reads, Unmatched: m.unmatched,
 		UnknownReasons: map[Reason]int{}, Unproven: []string{}, Limits: slices.Clone(readLimits),
 	}
 	s.checkEvidence(scan, report)
+	s.checkLogs(scan, report)
 
 	if scan.keyRecord != "" {
 		s.addUnproven("the subject obtained a key of this context (%s), and no log shows what it decrypted with that key",
@@ -82,6 +89,10 @@ func summarize(scan *readScan, report *Report, m *matches) ReadsSummary {
 	if m.unmatched > 0 {
 		s.addUnproven("%d of the subject's reads match no supplied ciphertext; add the context's other columns and "+
 			"tables, and earlier values from backups, and use evidence that includes every later rewrap", m.unmatched)
+	}
+	if m.unmatchedEarlier > 0 {
+		s.addUnproven("the unmatched reads include %d from streams that started before the period and did not complete, "+
+			"so the log cannot show when they ended; add their ciphertexts, or export with a later start", m.unmatchedEarlier)
 	}
 	return s
 }
@@ -109,12 +120,36 @@ func (s *ReadsSummary) checkEvidence(scan *readScan, report *Report) {
 	case a.FingerprintsSince == nil:
 		s.addUnproven("the cluster did not record fingerprints yet; it starts when its upgrade is finalized")
 	case needed.From.Before(*a.FingerprintsSince):
-		s.addUnproven("the cluster has recorded fingerprints only since %s; choose a later start",
+		s.addUnproven("the cluster has recorded fingerprints only since its upgrade or site restore at %s; choose a later start",
 			formatTime(*a.FingerprintsSince))
 	}
+}
 
-	for _, marker := range scan.relaxed {
-		s.addUnproven("%s used relaxed audit at %s, so a crash could have lost records", marker.node, formatTime(marker.at))
+// checkLogs notes each node whose records may be lost although the evidence is verified. Records from before the period
+// matter too, because they can show a message key or the start of a stream.
+func (s *ReadsSummary) checkLogs(scan *readScan, report *Report) {
+	for _, node := range report.predecessors {
+		s.addUnproven("the cluster was restored from a backup, and the evidence lacks the earlier log of %s; export with "+
+			"a start after the restore, and check an earlier export for the time before it, including its message keys", node)
+	}
+
+	outlasts := map[string]bool{} // the nodes whose exported log continues after the period
+	for i, log := range scan.logs {
+		node := report.Logs[i].Node
+		outlasts[node] = log.seconds.ended()
+
+		if log.relaxed > 0 && log.relaxed < log.seconds.after {
+			s.addUnproven("%s used relaxed audit at %s, so a crash could have lost records", node, formatTime(log.relaxedAt))
+		}
+	}
+
+	if scan.attestation == nil {
+		return
+	}
+	for _, log := range scan.attestation.Logs {
+		if log.Note != "" && !outlasts[log.Node] {
+			s.addUnproven("%s: %s; choose a start after its removal, for the export too", log.Node, oneLine(log.Note))
+		}
 	}
 }
 
@@ -141,7 +176,7 @@ func (s *ReadsSummary) String() string {
 	fmt.Fprintf(&b, "subject:   %s of tenant %s\n", s.Subject, s.Tenant)
 	fmt.Fprintf(&b, "context:   %s\n", s.Context)
 	fmt.Fprintf(&b, "period:    %s\n", describePeriod(s.Period.From, s.Period.To, ""))
-	fmt.Fprintf(&b, "evidence:  %s\n", s.Evidence)
+	fmt.Fprintf(&b, "evidence:  %s, %s\n", s.Evidence, describePeriod(s.EvidenceFrom, s.EvidenceTo, "the time of the export"))
 	fmt.Fprintf(&b, "reads:     %d, of which %d unmatched\n", s.Reads, s.Unmatched)
 	fmt.Fprintf(&b, "rows:      %d read, %d not read, %d unknown\n", s.Read, s.NotRead, s.Unknown)
 

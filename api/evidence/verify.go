@@ -87,6 +87,8 @@ type Report struct {
 
 	receiptFound bool            // the receipt's record is in the export
 	checked      map[string]bool // the files whose contents are accounted for; see verifyfiles.go
+	// predecessors are the nodes of the clusters that this one was restored from, if an open start leaves them out.
+	predecessors []string
 }
 
 // Log summarizes the exported records of one node.

@@ -202,10 +202,15 @@ func (r *Report) checkPeriod(a attested, policy *checkpoint.Policy, cluster stri
 		absent(l.Node, "the export has no records for this period, and no attestation that the node wrote none")
 	}
 	if policy != nil { // one compromised node could attest a list without the others
-		for _, node := range policy.Members(cluster, m.From, cmp.Or(m.To, covered.To)) {
+		to := cmp.Or(m.To, covered.To)
+		members := policy.Members(cluster, m.From, to)
+		for _, node := range members {
 			absent(node, "the trust policy lists this node, but the export has no log for it; either the node "+
 				"left the cluster or its log was removed from the export")
 		}
+
+		ofAllClusters := policy.Members(cluster, cmp.Or(m.From, time.Unix(0, 0)), to)
+		r.predecessors = slices.DeleteFunc(ofAllClusters, func(node string) bool { return slices.Contains(members, node) })
 	}
 	if whole && covered.From.Before(covered.To) && len(r.Findings) == 0 {
 		r.Covered = &covered
