@@ -113,12 +113,23 @@ func TestSearchRejectsFiltersThatCannotMatch(t *testing.T) {
 	}
 }
 
-func TestSearchRecordsOnlyAValidFingerprint(t *testing.T) {
+// A mistaken value may be plaintext, such as a card number.
+func TestSearchRecordsOnlyAFingerprintThatMatched(t *testing.T) {
 	t.Parallel()
 	w := searchableFixture(t)
 	auditor := w.UserNamed("ann", entity.Auditor)
 
-	for entered, want := range map[string]string{"9F86D081884C7D65": "fingerprint=9f86d081884c7d65", "a diagnosis": ""} {
+	read := audit.Released(audit.Fingerprint{0xab, 7: 1})
+	_, err := w.Audit.Append(&audit.Record{Tenant: w.Tenant, Action: "crypto.decrypt", Result: audit.Success, Fingerprints: read})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for entered, want := range map[string]string{
+		"AB00000000000001": "fingerprint=ab00000000000001",
+		"4111111111111111": "fingerprint=(unmatched)",
+		"a diagnosis":      "",
+	} {
 		_, _ = w.Engine.Audit.SearchAudit(t.Context(), auditor, &auditquery.SearchRequest{Query: audit.Query{Fingerprint: entered}})
 		found, err := w.Audit.Search(t.Context(), audit.Query{Action: "audit.search", Limit: 1})
 		if err != nil || found.Records[0].Resource != want {

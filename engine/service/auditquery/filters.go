@@ -59,8 +59,7 @@ func (w *SearchRequest) checkFilters() error {
 // labelPattern matches the characters of a request ID.
 var labelPattern = regexp.MustCompile(`^[A-Za-z0-9._-]*$`)
 
-// fingerprint returns the fingerprint filter as the log spells it, or "" if it is invalid. An invalid one may be a whole
-// ciphertext or its plaintext, which must not reach the log.
+// fingerprint returns the fingerprint filter as the log spells it, or "" if it is invalid.
 func (w *SearchRequest) fingerprint() string {
 	f, err := audit.ParseFingerprint([]byte(w.Fingerprint))
 	if err != nil {
@@ -71,10 +70,16 @@ func (w *SearchRequest) fingerprint() string {
 
 // checkVersion rejects the filters that a node of an older release would ignore.
 func (w *SearchRequest) checkVersion(cluster *entity.Cluster) error {
-	if w.Fingerprint == "" && w.Label == "" || cluster.Since9() {
+	switch {
+	case cluster.Since9():
+		return nil
+	case isSuccessOutcome(w.Result):
+		return fault.NeedsVersion("engine.audit", "filtering by the result "+w.Result+" requires", 9, "filter by success")
+	case w.Fingerprint != "" || w.Label != "":
+		return fault.NeedsVersion("engine.audit", "a search by ciphertext or label requires", 9)
+	default:
 		return nil
 	}
-	return fault.NeedsVersion("engine.audit", "a search by ciphertext or label requires", 9)
 }
 
 func isSuccessOutcome(result string) bool {

@@ -63,6 +63,8 @@ type SearchResult struct {
 	Hours  map[int64]int
 }
 
+func (r *SearchResult) empty() bool { return len(r.Records) == 0 && len(r.Groups) == 0 }
+
 // absentMessage is deliberately vague, because the record may belong to another tenant.
 const absentMessage = "no record was found for this receipt: the record was modified or removed, its node was " +
 	"removed, or you do not have permission to view it"
@@ -103,8 +105,8 @@ var (
 // also see appliance-level records; see scopeOf.
 func (s *Service) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchRequest) (*SearchResult, error) {
 	r := c.Begin(rbac.SearchAudit)
-	r.Resource = req.resource()
 	result, err := s.searchAudit(ctx, c, req)
+	r.Resource = req.resource(err == nil && !result.empty())
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
@@ -112,12 +114,18 @@ func (s *Service) SearchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 }
 
 // resource formats the search terms for the audit record that logs this search.
-func (w *SearchRequest) resource() string {
+// A fingerprint that matched no record may be plaintext, such as a card number or the end of a key, so it is withheld.
+func (w *SearchRequest) resource(matched bool) string {
+	fingerprint := w.fingerprint()
+	if fingerprint != "" && !matched {
+		fingerprint = "(unmatched)"
+	}
+
 	var terms []string
 	for _, part := range [][2]string{
 		{"receipt", w.Receipt}, {"request_id", w.RequestID}, {"subject", w.Subject}, {"action", w.Action},
 		{"context", w.Context}, {"key_id", w.KeyID}, {"object", w.Object},
-		{"fingerprint", w.fingerprint()}, {"label", w.Label},
+		{"fingerprint", fingerprint}, {"label", w.Label},
 		{"result", w.Result}, {"code", w.Code}, {"category", w.Category},
 	} {
 		if part[1] != "" {
@@ -149,9 +157,6 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	}
 	if err := req.checkFilters(); err != nil {
 		return nil, err
-	}
-	if isSuccessOutcome(q.Result) && !s.base.Store.View().Cluster().Since9() { // an older node would return every success
-		return nil, fault.NeedsVersion("engine.audit", "filtering by the result "+q.Result+" requires", 9, "filter by success")
 	}
 	if err := req.checkVersion(s.base.Store.View().Cluster()); err != nil {
 		return nil, err
@@ -217,7 +222,7 @@ func (s *Service) searchAudit(ctx context.Context, c *usecase.Call, req *SearchR
 	if q.GroupBy != "" {
 		result.addSummaries(&q, parts)
 	}
-	if len(result.Records)+len(result.Groups) == 0 && len(warnings) == 0 && req.After == "" {
+	if result.empty() && len(warnings) == 0 && req.After == "" {
 		unknown = s.rejectUnknown(ctx, &q)
 	}
 	// Authorize again, because the caller's permissions may have changed during the wait and the search.
