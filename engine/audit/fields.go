@@ -46,7 +46,7 @@ func (f *Fields) Operations() iter.Seq[Operation] {
 	}
 }
 
-// operation reads an item that the parser has already accepted.
+// operation reads a batch item. Unlike cursor.item, it does not check that the item is canonical.
 func (c *cursor) operation(keyID []byte) Operation {
 	c.literal(`[`)
 	c.size()

@@ -119,23 +119,18 @@ func labelFilter(quoted []byte) filter {
 // rewrap. The same digits in a field that a caller chooses do not match.
 func fingerprintFilter(quoted []byte) filter {
 	wanted, err := ParseFingerprint(unquoted(quoted))
-	storesWanted := func(cause []byte) bool {
-		stored := FingerprintsOf(cause)
-		return err == nil && slices.Contains(stored.List(), wanted)
-	}
+	hasWanted := func(stored Fingerprints) bool { return err == nil && slices.Contains(stored.List(), wanted) }
 
 	return filter{needle: unquoted(quoted), test: func(line []byte) bool {
-		return storesWanted(textAfter(line, `,"cause":"`)) || hasSuccessfulItem(line, storesWanted)
+		return hasWanted(FingerprintsOf(textAfter(line, `,"cause":"`))) || hasSuccessfulItem(line, hasWanted)
 	}}
 }
 
-// hasSuccessfulItem reports whether a line has a batch item without an error code whose cause is accepted.
-func hasSuccessfulItem(line []byte, accept func(cause []byte) bool) bool {
+// hasSuccessfulItem reports whether a line has a batch item without an error code whose fingerprints are accepted.
+func hasSuccessfulItem(line []byte, accept func(Fingerprints) bool) bool {
 	_, items, more := bytes.Cut(line, []byte(itemsStart))
 	for c := (cursor{b: items}); more && !c.stopped(); more = c.comma() {
-		start := c.i
-		code, _ := c.item(nil)
-		if len(code) == 0 && accept(textAfter(items[start:c.i], `,"","`)) {
+		if item := c.operation(nil); !item.Failed && accept(item.Fingerprints) {
 			return true
 		}
 	}

@@ -166,13 +166,20 @@ func (m *summarizer) cachedGroup(s *search, line []byte, p *lineParts) *Group {
 func (m *summarizer) groupOf(s *search, line, items []byte) *Group {
 	result := textAfter(line, `,"result":"`)
 	started := string(result) == Started.String()
-	if started && s.Fingerprint == "" || !s.matches(line) {
+	byFingerprint := s.Fingerprint != ""
+
+	if started && !byFingerprint {
 		return nil
 	}
-	if s.Fingerprint != "" && m.completesStream(line, started) {
+	if !s.matches(line) {
 		return nil
 	}
-	succeeded := started || string(result) == Success.String() && !allItemsFailed(items)
+	if byFingerprint && m.completesStream(line, started) {
+		return nil
+	}
+
+	completed := string(result) == Success.String() && !allItemsFailed(items)
+	succeeded := started || completed
 	fields := [][]byte{nil, textAfter(line, `,"subject":"`), actionOf(line)}
 	if succeeded {
 		fields[0] = result
