@@ -98,7 +98,8 @@ type AuditConfig struct {
 	// Dir is the absolute path of the audit log directory. Default: `DATA_DIR/audit`.
 	Dir string `yaml:"dir"`
 	// Durability is `strict` (each record is on disk before the response is sent) or `relaxed` (a power loss can lose
-	// the last 50 ms of records).
+	// the last 50 ms of records). With `relaxed`, the first requests of each second still wait for one sync, so only a
+	// busy node gains.
 	Durability string `yaml:"durability"`
 	// SegmentBytes is the size of a preallocated log segment, at least 4194304. Default: `67108864` (64 MiB).
 	SegmentBytes int64 `yaml:"segment_bytes"`

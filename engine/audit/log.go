@@ -22,7 +22,7 @@ const (
 	Strict Durability = iota
 	// Relaxed returns once the record is queued. A power failure loses the records queued in the last 50 ms. A killed
 	// process loses the records not yet written: about 1 ms worth, or more while the disk is busy with a sync.
-	// With Config.Tallies, the first records of each second wait for a marker; see relaxed.go.
+	// With Config.Tallies, the first records of each second wait for a sync; see relaxed.go.
 	Relaxed
 )
 
@@ -273,6 +273,11 @@ func (l *Log) Append(r *Record) (Receipt, error) {
 	if y := at.UTC().Year(); y < 0 || y > 9999 {
 		return Receipt{}, fault.New(fault.Internal, "audit.Append", "the record's year is out of range")
 	}
+
+	if l.needsMarker(r, at) {
+		l.markBefore(at)
+	}
+
 	body := bodies.Get().(*body)
 	var values *Record
 	var valuesText []byte
@@ -307,10 +312,12 @@ func (l *Log) Append(r *Record) (Receipt, error) {
 	if idle {
 		signal(l.wake)
 	}
-	if b.done == nil {
-		if err := l.awaitMarker(r, at, receipt.Sequence); err != nil {
+	if l.needsMarker(r, at) {
+		if err := l.markAfter(at, receipt.Sequence); err != nil {
 			return Receipt{}, err
 		}
+	}
+	if b.done == nil {
 		return receipt, nil
 	}
 	<-b.done

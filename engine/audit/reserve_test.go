@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,6 +42,38 @@ func TestLogStaysAboveTheFloor(t *testing.T) {
 	mustAppend(t, l, 1)
 	mustClose(t, l)
 	mustVerify(t, cfg.Dir, written+1, written+1)
+}
+
+func TestReservedRecordNeedsNoMarker(t *testing.T) {
+	t.Parallel()
+	d := newFaultyStorage()
+	cfg := markingConfig(t, d)
+	mustClose(t, mustOpen(t, cfg))
+	check(t, os.RemoveAll(filepath.Join(cfg.Dir, spareName)))
+	d.full.Store(true)
+
+	// This log leaves its records uncounted.
+	cfg.Unmarked = true
+	l := mustOpen(t, cfg)
+	if n, err := appendUntilRefused(l, ReserveNone); n == 0 {
+		t.Fatal(err)
+	}
+	mustClose(t, l)
+
+	cfg.Unmarked = false
+	l = mustOpen(t, cfg)
+	await(l, func() bool { return l.spareMissing })
+
+	r := sample()
+	r.Reserve = ReserveRecovery
+	receipt, err := l.Append(r)
+	check(t, err)
+	if receipt.Sequence > l.Status().Durable {
+		t.Errorf("record %d can be lost without a marker", receipt.Sequence)
+	}
+	if l.tallier.last > 0 {
+		t.Errorf("%d records were read for a marker that cannot be written", l.tallier.last)
+	}
 }
 
 func TestNoShareOfTheReserveTakesAnother(t *testing.T) {

@@ -150,6 +150,9 @@ type tallier struct {
 	// first and last are the range of records that were read but are not in a tally yet, and counts their tenants.
 	first, last uint64
 	counts      map[string]*int
+	// newest is the sequence number of the last tally since Open, or 0, and newestAt its time.
+	newest   uint64
+	newestAt time.Time
 }
 
 // RunTallies calls Tally periodically, and after every tallyRecords records, until ctx is canceled.
@@ -180,14 +183,14 @@ func (l *Log) Tally(ctx context.Context, at time.Time) error {
 	if !l.cfg.Tallies {
 		return nil
 	}
-	if err := t.run(ctx, l, at); err != nil {
+	if err := t.run(ctx, l, at, l.Status().Sequence); err != nil {
 		return errors.Join(err, t.reset())
 	}
 	return l.waitSynced(ctx, l.Status().Sequence)
 }
 
-func (t *tallier) run(ctx context.Context, l *Log, at time.Time) error {
-	newest := l.Status().Sequence
+// run appends the tallies for the uncounted records, at least up to the sequence number newest.
+func (t *tallier) run(ctx context.Context, l *Log, at time.Time, newest uint64) error {
 	if t.first == 0 {
 		first, err := l.firstUncounted(ctx, newest)
 		if err != nil {
@@ -252,9 +255,13 @@ func (t *tallier) flush(l *Log, at time.Time) error {
 		r.Items = append(r.Items, Item{KeyID: tallyTag(l.cfg.Node, t.first, class), In: *n})
 	}
 	slices.SortFunc(r.Items, func(a, b Item) int { return strings.Compare(a.KeyID, b.KeyID) })
-	if _, err := l.Append(r); err != nil {
+	receipt, err := l.Append(r)
+	if err != nil {
 		return err
 	}
+
+	t.newest = receipt.Sequence
+	t.newestAt = at
 	t.first = t.last + 1
 	clear(t.counts)
 	return nil

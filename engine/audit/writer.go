@@ -32,7 +32,7 @@ func (l *Log) writeLoop() {
 		// Under load the queue is never empty, so sync based on elapsed time. Also sync before switching segments,
 		// because a closed file cannot be synced.
 		leavesSegment := b == nil && closing || b != nil && b.seg != l.writing
-		awaited := l.markers.waiting.Load() > 0
+		awaited := b == nil && l.markers.waiting.Load() > 0 // the awaited record may be in b
 		if !dirty.IsZero() && (leavesSegment || awaited || time.Since(dirty) >= relaxedSyncInterval) {
 			dirty = time.Time{}
 			if err := l.sync(last); err != nil {
@@ -119,6 +119,10 @@ func (l *Log) awaitGroup(callers uint64, timer *time.Timer) {
 }
 
 func (l *Log) gather(timer *time.Timer) {
+	if l.markers.waiting.Load() > 0 {
+		return
+	}
+
 	timer.Reset(groupCommitDelay)
 	select {
 	case <-timer.C:
