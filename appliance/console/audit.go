@@ -91,10 +91,6 @@ func (f auditFilter) reject(v *request, err error) (*page, error) {
 
 // keepsForm returns the status of a failed search that the user can correct or retry with the same form, or else 0.
 func keepsForm(err error) int {
-	if _, invalid := errors.AsType[*fieldError](err); invalid {
-		return http.StatusBadRequest
-	}
-
 	apiErr, ok := errors.AsType[*client.Error](err)
 	if !ok || apiErr.Status == http.StatusForbidden {
 		return 0

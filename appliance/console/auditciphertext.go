@@ -1,14 +1,11 @@
 package console
 
 import (
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
-	"cryptoserve/api/cipherform"
 	"cryptoserve/api/wire"
-	"cryptoserve/engine/audit"
 )
 
 var ciphertextSearchAlert = alert{Level: "notice", Lines: []string{
@@ -16,34 +13,9 @@ var ciphertextSearchAlert = alert{Level: "notice", Lines: []string{
 	"A search cannot prove that a value was not read. For that, use 'cryptoserve audit reads'.",
 }}
 
-// applyAuditFilter redirects to the audit log with the submitted filter, in which it replaces a ciphertext with its
-// fingerprint. Browser histories and proxy logs keep URLs.
-func applyAuditFilter(v *request) (*page, error) {
-	f := parseAuditFilter(v.r.PostForm)
-	fingerprint, err := enteredFingerprint(f.Get("fingerprint"))
-	if err != nil {
-		return f.reject(v, err)
-	}
-
-	http.Redirect(v.w, v.r, f.url("fingerprint", fingerprint), http.StatusSeeOther) // #nosec G710 -- a fixed path
-	return nil, nil                                                                 //nolint:nilnil // the response has been written
-}
-
-// enteredFingerprint returns the fingerprint for the text of the filter's field, or "" if it is empty.
-func enteredFingerprint(entered string) (string, error) {
-	if entered == "" {
-		return "", nil
-	}
-	if f, err := audit.ParseFingerprint([]byte(entered)); err == nil {
-		return f.String(), nil
-	}
-
-	id, err := cipherform.Fingerprint([]byte(entered))
-	if err != nil {
-		return "", &fieldError{"fingerprint", "is invalid: " + err.Error()}
-	}
-	return audit.Fingerprint(id.Fingerprint).String(), nil
-}
+// fingerprintPattern keeps a ciphertext that is pasted into the fingerprint field out of URLs, which browser histories
+// and proxy logs keep. console.js adds a field for ciphertexts, and converts them in the browser.
+const fingerprintPattern = `\s*[0-9A-Fa-f]{16}\s*`
 
 // fingerprintLink links to the reads of a ciphertext that the filter otherwise selects.
 func (f auditFilter) fingerprintLink(fingerprint string) cell {

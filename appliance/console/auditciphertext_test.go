@@ -8,8 +8,7 @@ import (
 	"cryptoserve/api/wire"
 )
 
-func TestAuditFilterTakesACiphertext(t *testing.T) {
-	const ciphertext = "vault:v1:3q2+796tvu/erb7v3q2+796tvu/erb7v3q2+796tvu8="
+func TestAuditFilterLinksToRewrappedCopies(t *testing.T) {
 	const searched, older, newer = "deadbeefdeadbeef", "0000000000000001", "0000000000000002"
 	s := newProcedureSite(t)
 	s.responses["audit"] = wire.AuditResponse{Records: []wire.AuditRecord{
@@ -18,21 +17,16 @@ func TestAuditFilterTakesACiphertext(t *testing.T) {
 		{Action: "crypto.decrypt-stream", Result: "started", Fingerprints: []string{searched}},
 	}}
 
-	for _, entered := range []string{ciphertext, strings.ToUpper(searched)} {
-		text := s.open("/console/audit", url.Values{"fingerprint": {entered}, "label": {"ann"}}, "cryptoserve audit reads")
-		s.find(text, `<form class="form query" method="(post)"`)
-		s.find(text, `name="fingerprint"[^>]* value="(`+searched+`)"`)
-		for _, other := range []string{older, newer} {
-			s.find(text, `href="/console/audit\?fingerprint=(`+other+`)&amp;label=ann"`)
-		}
-		for _, unwanted := range []string{"vault:v1", "fingerprint=b", "No outcome"} {
-			if strings.Contains(text, unwanted) {
-				t.Errorf("the page contains %q", unwanted)
-			}
+	text := s.open("/console/audit?label=ann&fingerprint="+strings.ToUpper(searched), nil, "cryptoserve audit reads")
+	s.find(text, `<form class="form query" method="(get)"`)
+	for _, other := range []string{older, newer} {
+		s.find(text, `href="/console/audit\?fingerprint=(`+other+`)&amp;label=ann"`)
+	}
+	for _, unwanted := range []string{"fingerprint=b", "No outcome"} {
+		if strings.Contains(text, unwanted) {
+			t.Errorf("the page contains %q", unwanted)
 		}
 	}
-
-	s.open("/console/audit", url.Values{"fingerprint": {"no ciphertext"}}, "Ciphertext or its fingerprint is invalid")
 }
 
 func TestRecordPageShowsFingerprints(t *testing.T) {

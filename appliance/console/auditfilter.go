@@ -47,7 +47,7 @@ var advancedAuditFields = []field{
 	{Name: "code", Label: "Error code", Kind: textField},
 	{Name: "request_id", Label: "Request ID", Kind: textField},
 	{Name: "label", Label: "Request label", Kind: textField},
-	{Name: "fingerprint", Label: "Ciphertext or its fingerprint", Kind: textField},
+	{Name: "fingerprint", Label: "Ciphertext fingerprint", Kind: textField, Pattern: fingerprintPattern, Help: "16 hex digits"},
 	{Name: "receipt", Label: "Receipt", Kind: textField},
 	{Name: "exact_action", Label: "Exact action, without batches and streams", Kind: checkboxField},
 	{Name: "missed", Label: "Changes by others since my last session", Kind: checkboxField},
@@ -158,7 +158,7 @@ func (f auditFilter) form(v *request) *formSpec {
 	for _, r := range auditRanges {
 		ranges = append(ranges, choice{Value: r.value, Label: r.label, Selected: r.value == f.Get("range")})
 	}
-	form := &formSpec{Get: true, Private: true, URL: pageURL("audit"), Button: "Apply filters", Fields: []field{
+	form := &formSpec{Get: true, Button: "Apply filters", Fields: []field{
 		{Name: "range", Label: "Time range", Kind: selectField, Choices: ranges},
 		f.selector("category", "Category", auditCategories),
 		v.picker(field{Name: "subject", Label: "User or application", Value: f.Get("subject")}, pickSubject),

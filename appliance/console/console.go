@@ -182,7 +182,6 @@ func (c *Console) routes() *http.ServeMux {
 	for _, v := range views() {
 		mux.HandleFunc("GET "+basePath+"/"+v.path, c.authenticated(v.handler()))
 	}
-	mux.HandleFunc("POST "+basePath+"/audit", c.authenticated(applyAuditFilter))
 	mux.HandleFunc("POST "+basePath+"/elements", c.authenticated(submitSample))
 	mux.HandleFunc("GET "+devicePath, c.authenticated(devicePage))
 	mux.HandleFunc("GET "+operationPath+"{act}/{target...}", c.authenticated(operationPage))

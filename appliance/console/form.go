@@ -31,12 +31,7 @@ type formSpec struct {
 	Passkey   string
 	Secondary bool // style the submit button as secondary
 	Suggest   bool // offer a button that updates the suggestions of pickers without JavaScript
-	// Private makes a Get form post, because a field must stay out of URLs. Its handler redirects to the query.
-	Private bool
 }
-
-// Posts reports whether the form is submitted with POST.
-func (f *formSpec) Posts() bool { return !f.Get || f.Private }
 
 // CancelLabel returns the text of the button that leaves the form. It is "Back" if the submit button itself cancels
 // something, such as a key rotation.
@@ -70,6 +65,7 @@ type field struct {
 	Advanced          bool       // in the form of an operation, shown under "More options"
 	Autocomplete      string     // HTML autocomplete attribute
 	Picker            pickerSpec // set by request.picker
+	Pattern           string     // HTML pattern attribute; the browser submits no other text
 	Retained          string     // the stored value of a number whose reduction deletes data
 	LocalDate         bool       // a date is in the time zone in which the page shows times
 	Aliases           []string   // the API fields and CLI flags that errors use for this field, if they differ from Name

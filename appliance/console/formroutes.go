@@ -42,7 +42,7 @@ func (s *section) postAddress() (address string, posts bool) {
 	case s.Settings != nil:
 		return s.Settings.URL, true
 	case s.Form != nil:
-		return s.Form.URL, s.Form.Posts()
+		return s.Form.URL, !s.Form.Get
 	default:
 		return "", false
 	}

@@ -232,7 +232,121 @@ function revealTarget() {
 }
 revealTarget();
 
+// The following functions mirror cipherform.Fingerprint, and a browser test compares both. Their strings have one
+// character per byte. They return undefined for a value that is not a ciphertext.
+const hasHeader = (bytes) => bytes.startsWith('{"v":', 2);
+const byteValues = (bytes) => Uint8Array.from(bytes, (c) => c.charCodeAt(0));
+const lastEightBytes = (bytes) => [...byteValues(bytes.slice(-8))].map((b) => b.toString(16).padStart(2, "0")).join("");
+
+function resemblesText(bytes) {
+  try {
+    new TextDecoder("utf-8", { fatal: true }).decode(byteValues(bytes));
+    return true;
+  } catch {
+    const unusual = bytes.replace(/[ -~\0\t\r\n]/g, "");
+    return unusual.length < Math.floor(bytes.length / 8);
+  }
+}
+
+// A decoder returns the bytes that precede any damage, because the head of a stream is enough.
+function decodeBase64(text) {
+  const several = /=[ \t\r\n"]*[^= \t\r\n"]/.test(text);
+  if (several) return undefined;
+
+  const packed = text.replace(/[ \t\r\n="]/g, "").replaceAll("-", "+").replaceAll("_", "/");
+  const [valid] = /^[A-Za-z0-9+/]*/.exec(packed);
+  const usable = valid.length % 4 === 1 ? valid.slice(0, -1) : valid;
+  return { bytes: atob(usable), complete: usable === packed };
+}
+
+function decodeHex(text) {
+  const digits = text.includes("\n") ? text.replace(/\s/g, "") : text;
+  const [valid] = /^[0-9a-f]*/i.exec(digits);
+  const usable = valid.slice(0, valid.length - valid.length % 2);
+  return { bytes: usable.replace(/../g, (pair) => String.fromCharCode(parseInt(pair, 16))), complete: usable === digits };
+}
+
+function decodeResponse(text) {
+  try {
+    const response = JSON.parse(text);
+    const fields = [response.ciphertext, response.data?.ciphertext].filter((field) => field && typeof field === "string");
+    return fields.length === 1 ? { bytes: fields[0], complete: true } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function decodeOnce(text) {
+  if (text.startsWith("{")) return decodeResponse(text);
+
+  const hexPrefix = /^\\\\?x|^(?:0x)?(?=[0-9a-fA-F]{32})/.exec(text);
+  if (hexPrefix) return decodeHex(text.slice(hexPrefix[0].length));
+
+  const decoded = decodeBase64(text.replace(/^ENC:/, ""));
+  const resemblesSentence = /^ENC:|[ \t"]/.test(text);
+  return decoded && (hasHeader(decoded.bytes) || !resemblesSentence) ? decoded : undefined;
+}
+
+function identify({ bytes, complete }) {
+  const nonceBytes = 12, tagBytes = 16, commitmentBytes = 32, maxHeader = 4096;
+  if (!hasHeader(bytes)) return complete && bytes.length >= nonceBytes + tagBytes ? lastEightBytes(bytes) : undefined;
+
+  const length = bytes.charCodeAt(0) * 256 + bytes.charCodeAt(1);
+  const header = bytes.slice(2, 2 + length), body = bytes.slice(2 + length);
+  if (length > maxHeader || header.length < length || !/,"kid":"[^"].*\}$/.test(header)) return undefined;
+
+  if (header.includes(',"seg":')) {
+    const commitment = decodeBase64(/,"kc":"([^"]*)/.exec(header)?.[1] ?? "");
+    const intact = commitment?.complete && commitment.bytes.length === commitmentBytes && header.endsWith('","seg":65536}');
+    return intact ? lastEightBytes(commitment.bytes) : undefined;
+  }
+
+  const several = /\{"v":[34],"ctx":"/.test(body);
+  return complete && body.length >= tagBytes && !several ? lastEightBytes(body) : undefined;
+}
+
+function fingerprintOf(pasted) {
+  const maxEncodings = 3;
+  let value = { bytes: Array.from(new TextEncoder().encode(pasted), (b) => String.fromCharCode(b)).join(""), complete: true };
+
+  for (let depth = 0; value && depth <= maxEncodings; depth++) {
+    if (!value.complete || hasHeader(value.bytes) || !resemblesText(value.bytes)) return identify(value);
+
+    const text = value.bytes.replace(/^(?:\xef\xbb\xbf|[ \t\r\n"])+|[ \t\r\n"]+$/g, "");
+    const vaultPrefix = /^vault:v\d+:/.exec(text);
+    if (vaultPrefix) {
+      const decoded = decodeBase64(text.slice(vaultPrefix[0].length));
+      return decoded?.complete ? identify(decoded) : undefined;
+    }
+    value = decodeOnce(text);
+  }
+  return undefined;
+}
+
+// ciphertextField adds a field to the audit filter that fills in the fingerprint. It has no name, so it is not submitted.
+function ciphertextField(root) {
+  const fingerprint = root.querySelector("form.query [name=fingerprint]");
+  if (!fingerprint) return;
+
+  const pasted = element("textarea", { id: "f-ciphertext", rows: 1, wrap: "off", spellcheck: false, autocomplete: "off" });
+  const label = element("label", { htmlFor: pasted.id }, "Ciphertext");
+  const help = element("p", { id: "h-ciphertext", className: "help" }, "Stays in this browser");
+  pasted.setAttribute("aria-describedby", help.id);
+  fingerprint.parentElement.before(element("div", { className: "field" }, label, pasted, help));
+
+  pasted.addEventListener("input", () => {
+    fingerprint.value = fingerprintOf(pasted.value) ?? "";
+    const invalid = pasted.value !== "" && fingerprint.value === "";
+    pasted.setCustomValidity(invalid ? "Paste one whole ciphertext in base64, hex, ENC:, vault:vN: or JSON form." : "");
+  });
+  fingerprint.addEventListener("input", () => {
+    pasted.value = "";
+    pasted.setCustomValidity("");
+  });
+}
+
 function enhance(root) {
+  ciphertextField(root);
   retentionFields(root);
   pickers(root);
   passkeyForms(root);

@@ -77,6 +77,7 @@ func TestPages(t *testing.T) {
 	becomeUser(s, b, "olga", "owner,operator,auditor")
 	checkNavigation(b)
 	checkPicker(b)
+	checkCiphertextSearch(s, b)
 	checkManualCode(b, string(axe))
 	// No tab leads to the key stores, because the site has none.
 	queue, seen := []string{"/console/", "/console/key-stores", "/console/search?q=in", "/device", "/console/elements"}, map[string]bool{}

@@ -169,7 +169,7 @@
 - {form: download-evidence, input: to=, says: report.html|of free disk space}
 - {form: table.query, page: /console/contexts, button: Filter, input: find=no-such-name, says: Nothing matches}
 - {form: auditfilter.form, page: /console/audit, button: Apply filters, input: action=context.create, says: bills}
-- {form: auditfilter.form, page: /console/audit, button: Apply filters, input: "fingerprint=vault:v1:3q2-796tvu_erb7v3q2-796tvu_erb7v3q2-796tvu8", says: 'value="deadbeefdeadbeef"'}
+- {form: auditfilter.form, page: /console/audit, button: Apply filters, input: fingerprint=deadbeefdeadbeef, says: A search cannot prove}
 - {form: usage.usagePage, page: /console/usage, button: Apply, says: Usage}
 - {form: fipscheck.fipsCheckPage, page: /console/procedures/fips, button: Run check, says: FIPS}
 - {form: settingspages.listSection, page: /console/cluster-settings/audit, button: Add sink, says: Test}
