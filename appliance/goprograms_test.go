@@ -48,7 +48,7 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 	run(checkout, "git init -q -b main . && git add . && git -c user.name=a -c user.email=a@example.com commit -q -m a")
 
 	ways := 0
-	for _, block := range strings.Split(string(page), "\n\n") {
+	for block := range strings.SplitSeq(string(page), "\n\n") {
 		if !strings.HasPrefix(block, "    ") || !strings.Contains(block, "go mod ") {
 			continue
 		}

@@ -69,8 +69,7 @@ func (n *Node) serveTransfer(ctx context.Context, c transferRequest) leaderRespo
 
 // detailOf returns the caller-visible detail of a fault.Error, or "".
 func detailOf(err error) string {
-	var e *fault.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*fault.Error](err); ok {
 		return e.Detail
 	}
 	return ""

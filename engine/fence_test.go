@@ -109,8 +109,8 @@ func TestInvariant04LeaseComesBeforeTheRecords(t *testing.T) {
 }
 
 func lastIndex(list []string, what string) int {
-	for i := len(list) - 1; i >= 0; i-- {
-		if list[i] == what {
+	for i, l := range slices.Backward(list) {
+		if l == what {
 			return i
 		}
 	}

@@ -236,8 +236,7 @@ func (c *Client) send(ctx context.Context, op operation, token string, body []by
 // withoutURL removes the *url.Error wrapper from err, because its message would repeat the URL that ConnectError
 // already reports.
 func withoutURL(err error) error {
-	var wrapped *url.Error
-	if errors.As(err, &wrapped) {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		return wrapped.Err
 	}
 	return err
@@ -321,8 +320,7 @@ func (c *Client) newRequest(ctx context.Context, op operation, token string, bod
 
 // describeJSONError describes a decoding error without quoting the input, which may contain plaintext.
 func describeJSONError(err error) string {
-	var wrongType *json.UnmarshalTypeError
-	if errors.As(err, &wrongType) {
+	if wrongType, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Sprintf("field %q has the wrong type", wrongType.Field)
 	}
 	return "body is not the expected JSON"

@@ -57,8 +57,7 @@ func Example() {
 		Context:        "user-pii",
 		AssociatedData: []byte("row 18"), // differs from the value used to encrypt
 	})
-	var problem *client.Error
-	if errors.As(err, &problem) {
+	if problem, ok := errors.AsType[*client.Error](err); ok {
 		fmt.Println(problem.Code, problem.Retryable)
 	}
 	// Output:

@@ -191,18 +191,15 @@ func neverSent(err error) bool {
 
 // shouldRetry reports whether a failed attempt may be retried, and the minimum delay.
 func shouldRetry(err error, repeatable bool) (again bool, after time.Duration) {
-	var apiErr *Error
-	if errors.As(err, &apiErr) {
+	if apiErr, ok := errors.AsType[*Error](err); ok {
 		// Two errors guarantee that the request was not executed: rate limiting and a stale replica (a node that has
 		// lost contact with the cluster). After any other retryable error, such as a commit timeout, the operation may
 		// have taken effect or may still do so.
 		untouched := apiErr.Status == http.StatusTooManyRequests || apiErr.Code == codeStaleReplica
 		return apiErr.Retryable && (repeatable || untouched), apiErr.RetryAfter
 	}
-	var connect *ConnectError
-	if errors.As(err, &connect) {
-		var badCertificate *tls.CertificateVerificationError
-		if errors.As(err, &badCertificate) {
+	if connect, ok := errors.AsType[*ConnectError](err); ok {
+		if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 			return false, 0 // retrying cannot fix a certificate
 		}
 		return (repeatable || !connect.Sent) && !errors.Is(err, errOutage), 0

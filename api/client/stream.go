@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -229,9 +230,7 @@ func (c *Client) attemptStream(
 	if req.ContentLength = up.length; op.method == http.MethodGet {
 		req.Body = http.NoBody
 	}
-	for name, values := range header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, header)
 	watch := &nodeWatch{client: c, node: node, last: last, abandonSent: up.seeker != nil}
 	resp, err := c.doInterruptibly(req.WithContext(watch.start(ctx, func() { cancel(errUnresponsive) })))
 	if err != nil {

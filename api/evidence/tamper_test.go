@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -86,9 +87,7 @@ func hashOf(line string) string { return line[len(line)-len("\"}\n")-64:][:64] }
 // edit returns the files with one random edit, and its description. The edit may be a no-op.
 func (e *exported) edit() (what string, files map[string][]byte) {
 	files = map[string][]byte{}
-	for name, text := range e.files {
-		files[name] = text
-	}
+	maps.Copy(files, e.files)
 	name := e.names[e.rand.IntN(len(e.names))]
 	if e.rand.IntN(3) > 0 { // favor log files, which make up most of an export
 		for path.Ext(name) != linesSuffix {

@@ -57,7 +57,7 @@ func TestTypedShareIsHidden(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	for _, group := range strings.Fields(digits) {
+	for group := range strings.FieldsSeq(digits) {
 		if strings.Contains(shown, group) {
 			t.Fatal("the share was echoed")
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -147,9 +148,7 @@ func TestConcurrentAppendersKeepTheChain(t *testing.T) {
 			mustVerify(t, cfg.Dir, appenders*each, appenders*each)
 			all := map[uint64]string{}
 			for _, m := range seen {
-				for seq, hash := range m {
-					all[seq] = hash
-				}
+				maps.Copy(all, m)
 			}
 			if len(all) != appenders*each {
 				t.Fatalf("%d different sequence numbers were given out, want %d", len(all), appenders*each)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -188,8 +189,8 @@ func contentEnd(f io.ReaderAt, size int64) (int64, error) {
 		if err := readFull(f, b, size-int64(len(b))); err != nil {
 			return 0, err
 		}
-		for i := len(b) - 1; i >= 0; i-- {
-			if b[i] != 0 {
+		for i, v := range slices.Backward(b) {
+			if v != 0 {
 				return size - int64(len(b)-1-i), nil
 			}
 		}

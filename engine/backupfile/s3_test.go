@@ -127,7 +127,7 @@ func unfinishedUploads(t testing.TB, s *S3) (n int) {
 func refuse(r *http.Request) string {
 	fields := map[string]string{}
 	scheme, rest, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	for _, f := range strings.Split(rest, ",") {
+	for f := range strings.SplitSeq(rest, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(f), "=")
 		fields[name] = value
 	}
@@ -139,7 +139,7 @@ func refuse(r *http.Request) string {
 		return "InvalidAccessKeyId"
 	}
 	var headers strings.Builder
-	for _, name := range strings.Split(fields["SignedHeaders"], ";") {
+	for name := range strings.SplitSeq(fields["SignedHeaders"], ";") {
 		value := strings.Join(r.Header.Values(name), ",")
 		switch name {
 		case "host":

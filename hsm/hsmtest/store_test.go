@@ -242,7 +242,7 @@ func faultyStoreToken(t *testing.T) (c hsm.Config, inject func(function string, 
 	openRaw(t, c).foreignPair("ca", "1", curveP256)
 	dir := t.TempDir()
 	rules := []Rule{FaultsIn(dir)}
-	for _, f := range strings.Fields("CreateObject CopyObject DestroyObject SetAttributeValue GenerateKeyPair") {
+	for f := range strings.FieldsSeq("CreateObject CopyObject DestroyObject SetAttributeValue GenerateKeyPair") {
 		rules = append(rules, Returns("C_"+f, Abort, 0, 0))
 	}
 	c.Module = Shim(t, c.Module, rules...)

@@ -226,7 +226,7 @@ func TestWitnessOfASingleNode(t *testing.T) {
 		t.Errorf("requiring a witness that is not configured: %d\n%s", code, said)
 	}
 	var keys []string
-	for _, line := range strings.Split(before, "\n") {
+	for line := range strings.SplitSeq(before, "\n") {
 		if key, ok := strings.CutPrefix(line, "log "); ok {
 			keys = append(keys, key)
 		}

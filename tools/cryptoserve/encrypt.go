@@ -228,8 +228,7 @@ func (a *app) isStdout(out sink) bool {
 
 // problemCode returns the API error code of err, or "" if err is not an API error.
 func problemCode(err error) string {
-	var problem *client.Error
-	if errors.As(err, &problem) {
+	if problem, ok := errors.AsType[*client.Error](err); ok {
 		return problem.Code
 	}
 	return ""

@@ -86,7 +86,7 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	}
 	var walk func(cmd *cobra.Command)
 	walk = func(cmd *cobra.Command) {
-		for _, act := range strings.Fields(cmd.Annotations[operationAnnotation]) {
+		for act := range strings.FieldsSeq(cmd.Annotations[operationAnnotation]) {
 			if row := impact.Find(act); row == nil || !row.HasPlan() || announced[act] {
 				t.Errorf("%s takes %s away, which is no act of the table, or twice", cmd.CommandPath(), act)
 			}

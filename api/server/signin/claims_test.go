@@ -2,6 +2,7 @@ package signin_test
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 
@@ -42,9 +43,7 @@ func TestGroupsWhereProvidersPutThem(t *testing.T) {
 			p.AllowRedirect(n.callback("corp"))
 			p.Edit(func(i *signintest.IDToken) {
 				delete(i.Claims, "groups")
-				for name, value := range c.claims {
-					i.Claims[name] = value
-				}
+				maps.Copy(i.Claims, c.claims)
 			})
 			who, _, err := n.finish(t, "corp", n.attempt(t, "corp", "ann"))
 			if fault.CauseOf(err) != c.cause || c.cause == "" && err != nil {

@@ -97,8 +97,7 @@ func (o *openID) fetchMetadata(ctx context.Context) (*metadata, error) {
 func (o *openID) discover(ctx context.Context) (*metadata, error) {
 	p, err := oidc.NewProvider(oidc.ClientContext(ctx, o.client), o.config.Issuer)
 	if err != nil {
-		var other *oidc.IssuerMismatchError
-		if errors.As(err, &other) {
+		if _, ok := errors.AsType[*oidc.IssuerMismatchError](err); ok {
 			return nil, unavailable(CauseIssuer, nil)
 		}
 		return nil, unavailable(CauseDiscovery, err)

@@ -5,6 +5,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
+	"maps"
 	"reflect"
 	"slices"
 	"testing"
@@ -272,9 +273,7 @@ func TestAzure(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			p.Edit(func(i *signintest.IDToken) {
-				for name, value := range tt.claims {
-					i.Claims[name] = value
-				}
+				maps.Copy(i.Claims, tt.claims)
 			})
 			a := n.attempt(t, "corp", "ann")
 			who, _, err := n.finish(t, "corp", a)

@@ -78,8 +78,7 @@ func TestUntrustedCertificate(t *testing.T) {
 	n, _ := newOIDCNode(t, func(c *signin.ProviderConfig) { c.RootCAs = x509.NewCertPool() })
 	_, _, err := n.Begin(t.Context(), "corp", signin.BeginOptions{})
 	wantUnavailable(t, err, signin.CauseDiscovery)
-	var unknown x509.UnknownAuthorityError
-	if !errors.As(err, &unknown) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); !ok {
 		t.Errorf("the log does not learn of the certificate: %v", err)
 	}
 	var e *fault.Error

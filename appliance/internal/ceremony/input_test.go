@@ -60,7 +60,7 @@ func TestShareErrorNamesOnlyTheBadLine(t *testing.T) {
 		if !errors.Is(err, errNoShare) || !strings.Contains(err.Error(), want) || strings.Count(out.String(), "\n") != 1 {
 			t.Fatalf("got %v, want only %q\n%s", err, want, &out)
 		}
-		for _, group := range strings.Fields(testShare) {
+		for group := range strings.FieldsSeq(testShare) {
 			if strings.Contains(out.String()+err.Error(), group[1:]) {
 				t.Errorf("%q discloses part of the share", want)
 			}

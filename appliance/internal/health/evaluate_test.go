@@ -79,7 +79,7 @@ func TestEvaluate(t *testing.T) {
 				if got.Code != code {
 					t.Errorf("reason %d has the code %s, want %s", i, got.Code, code)
 				}
-				for _, text := range strings.Split(texts, "|") {
+				for text := range strings.SplitSeq(texts, "|") {
 					if !strings.Contains(got.Detail+" "+got.NextStep, text) {
 						t.Errorf("reason %d lacks %q: %+v", i, text, got)
 					}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -162,9 +163,7 @@ func (l *MemberList) Key(id string) (key [32]byte, ok bool) {
 func (l *MemberList) All() []Member {
 	l.mu.Lock()
 	entries := make(map[string]Member, len(l.known))
-	for id, e := range l.known {
-		entries[id] = e
-	}
+	maps.Copy(entries, l.known)
 	l.mu.Unlock()
 	if v := l.view(); v != nil {
 		for _, m := range v.Members() {

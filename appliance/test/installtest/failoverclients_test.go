@@ -189,7 +189,7 @@ func (c *clients) roundTrip(path, context string) error {
 
 // kmipKey returns the key with the given ID, or creates one if that is empty.
 func (c *clients) kmipKey(id *string) ([]byte, error) {
-	client, err := kmipclient.Dial(serviceName, kmipclient.WithDialerUnsafe(func(ctx context.Context) (net.Conn, error) {
+	client, err := kmipclient.Dial(serviceName, kmipclient.WithDialerUnsafe(func(ctx context.Context, _ string) (net.Conn, error) {
 		conn, err := c.dial(ctx, "tcp", c.node.Load().address+":5696")
 		if err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -61,9 +62,7 @@ func TestForgedTokens(t *testing.T) {
 	}
 	with := func(m map[string]any, key string, value any) map[string]any {
 		copied := map[string]any{}
-		for k, v := range m {
-			copied[k] = v
-		}
+		maps.Copy(copied, m)
 		copied[key] = value
 		return copied
 	}

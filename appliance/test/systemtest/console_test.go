@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -147,9 +148,7 @@ func TestConsoleLifeActs(t *testing.T) {
 			t.Errorf("%s offers %s, or no operation at all", c.page, c.act)
 		}
 		form := b.plan(act)
-		for name, value := range c.form {
-			form[name] = value
-		}
+		maps.Copy(form, c.form)
 		resp, text := b.open(act, form)
 		if planned := planField.FindStringSubmatch(text); planned != nil && planned[1] != form.Get("plan") { // the page shows an updated plan
 			form.Set("plan", planned[1])

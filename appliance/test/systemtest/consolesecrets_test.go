@@ -4,6 +4,7 @@ package systemtest
 
 import (
 	"html"
+	"maps"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -61,9 +62,7 @@ func TestConsoleSecrets(t *testing.T) {
 		link := follow(page, "/do/"+step.operation+"/")
 		form := b.plan(link)
 		form.Set("plan", html.UnescapeString(form.Get("plan"))) // the path's space is "+" there
-		for field, value := range step.form {
-			form[field] = value
-		}
+		maps.Copy(form, step.form)
 		if resp, text := b.open(link, form); resp.StatusCode != http.StatusSeeOther {
 			t.Fatalf("%s: got status %s, want 303: %s", step.operation, resp.Status, text)
 		}

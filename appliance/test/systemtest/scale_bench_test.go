@@ -144,7 +144,7 @@ func cpuTime(b testing.TB, pid int) time.Duration {
 	for _, list := range children {
 		text, err := os.ReadFile(list)
 		must(b, err)
-		for _, child := range strings.Fields(string(text)) {
+		for child := range strings.FieldsSeq(string(text)) {
 			n, err := strconv.Atoi(child)
 			must(b, err)
 			used += cpuTime(b, n)

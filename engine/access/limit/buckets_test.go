@@ -2,6 +2,7 @@ package limit
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -126,11 +127,11 @@ func TestBucketsBound(t *testing.T) {
 			}
 			all = append(all, passed{high, n})
 			sum := 0
-			for i := len(all) - 1; i >= 0; i-- {
-				sum += all[i].n
-				bound := float64(r.Burst) + (high.Sub(all[i].at)+time.Nanosecond).Seconds()*r.PerSecond
+			for _, a := range slices.Backward(all) {
+				sum += a.n
+				bound := float64(r.Burst) + (high.Sub(a.at)+time.Nanosecond).Seconds()*r.PerSecond
 				if float64(sum) > bound+1e-6 {
-					t.Fatalf("%d tokens in %v, at most %v", sum, high.Sub(all[i].at), bound)
+					t.Fatalf("%d tokens in %v, at most %v", sum, high.Sub(a.at), bound)
 				}
 			}
 		}

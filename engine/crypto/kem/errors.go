@@ -36,8 +36,7 @@ func malformed(op, field, detail string) error {
 
 // badKey returns the error for an invalid key. Library error text is dropped because it could contain key material.
 func badKey(op, field string, err error) error {
-	var r reason
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[reason](err); ok {
 		return malformed(op, field, "is invalid: "+string(r))
 	}
 	return malformed(op, field, "is not valid for this algorithm")

@@ -377,7 +377,7 @@ func TestInvariant07PrivateKeysAreNotPrinted(t *testing.T) {
 		}
 		slog.New(slog.NewJSONHandler(&out, nil)).Info("m", "key", private, "value", *private)
 		slog.New(slog.NewTextHandler(&out, nil)).Info("m", "key", private, "value", *private)
-		for _, line := range strings.Split(strings.TrimSpace(out.String()), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSpace(out.String()), "\n") {
 			says := strings.Contains(line, "private key of "+string(name)) || strings.Contains(line, "{}") || strings.Contains(line, "0x")
 			if !says || len(line) > 250 {
 				t.Errorf("%s prints as %d bytes", name, len(line))

@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"maps"
 	"math"
 	"math/big"
 	"reflect"
@@ -48,9 +49,7 @@ func secretEntry(n byte, size int) object {
 // backup returns the JSON of a key with the given settings. Its versions start at min_available_version.
 func backup(settings object, entries ...object) []byte {
 	policy := object{"name": "orders", "type": 0, "min_decryption_version": 1, "min_available_version": 0, "future": true}
-	for name, value := range settings {
-		policy[name] = value
-	}
+	maps.Copy(policy, settings)
 	first := policy["min_available_version"].(int)
 	if first == 0 {
 		entries = append([]object{{"key": nil, "time": time.Time{}}}, entries...)
@@ -77,9 +76,7 @@ var rsaKey = sync.OnceValue(func() *rsa.PrivateKey { return testkeys.RSA(2048, 0
 func rsaEntry(edit object) object {
 	k := rsaKey()
 	fields := object{"N": k.N, "E": k.E, "D": k.D, "Primes": k.Primes}
-	for name, value := range edit {
-		fields[name] = value
-	}
+	maps.Copy(fields, edit)
 	return object{"rsa_key": fields, "hmac_key": fill(1, 32)}
 }
 

@@ -174,8 +174,7 @@ func checkLayers(l *classify.Layers) error {
 		return nil
 	}
 	err := l.Validate()
-	var f *fault.Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
 		named := *f
 		named.Fields = nil
 		for _, field := range f.Fields {

@@ -115,8 +115,7 @@ func TooLarge(limit int) error {
 
 // sanitizeError removes the file name from err and adds a hint to permission errors.
 func sanitizeError(err error) error {
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}
 	if errors.Is(err, fs.ErrPermission) {

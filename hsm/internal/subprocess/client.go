@@ -143,8 +143,7 @@ func (c *Client) Finalize() error {
 	p.expected.Store(true)
 	_, err := p.call(&request{call: callFinalize}, c.limit(callFinalize))
 	p.stop()
-	var onExit *LostError
-	if errors.As(err, &onExit) {
+	if _, ok := errors.AsType[*LostError](err); ok {
 		return nil
 	}
 	return err

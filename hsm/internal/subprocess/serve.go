@@ -128,10 +128,9 @@ func (s *server) handle(r *request) *reply {
 
 // errorReply converts an error to a reply.
 func errorReply(err error) *reply {
-	var code pkcs11.Error
 	var early *p11.InitError
 	r := &reply{initFailed: errors.As(err, &early)}
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[pkcs11.Error](err); ok {
 		r.code = uint(code)
 	} else {
 		r.text = []byte(err.Error())

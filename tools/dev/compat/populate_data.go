@@ -2,6 +2,7 @@ package compat
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -151,9 +152,7 @@ func (m *populator) stream() {
 	}
 	for name, part := range map[string][]byte{"": plaintext, "bytes=40000-40099": plaintext[40000:40100]} {
 		header := map[string]string{}
-		for k, v := range q.Header {
-			header[k] = v
-		}
+		maps.Copy(header, q.Header)
 		if name != "" {
 			header["Range"] = name
 		}

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -87,9 +88,7 @@ func (m *populator) recordSignature(key string, form object) {
 	form["message"] = b64("message for " + key)
 	made := m.do("application", http.MethodPost, cryptoPath+"sign", form)
 	verify := object{}
-	for name, value := range form {
-		verify[name] = value
-	}
+	maps.Copy(verify, form)
 	for _, name := range []string{"signature", "jws"} {
 		if made[name] != nil {
 			verify[name] = made[name]
