@@ -2,6 +2,8 @@ package bench
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"cryptoserve/api/wire"
@@ -37,6 +39,32 @@ func batchLoadIn(tb testing.TB, s *server, contextName string, size int) *load {
 	})
 }
 
+// batchDecryptLoad returns a load of batch requests that each decrypt the result of one batchLoad.
+func batchDecryptLoad(b *testing.B, s *server, size int) *load {
+	in := wire.BatchDecryptRequest{Context: benchContext}
+	for _, item := range sendOnce[wire.BatchEncryptResponse](b, batchLoad(b, s, size)).Results {
+		in.Items = append(in.Items, wire.BatchDecryptItem{Ciphertext: item.Ciphertext})
+	}
+
+	return newLoad(b, s, "/api/v1/crypto/batch/decrypt", in, func(r wire.BatchDecryptResponse) error {
+		if r.Succeeded != batchItems {
+			return fmt.Errorf("only %d of %d batch items succeeded", r.Succeeded, batchItems)
+		}
+		return nil
+	})
+}
+
+// batchesBeside compares batch decryption with that of the --beside daemon, if there is one.
+func (s *bench) batchesBeside(b *testing.B) {
+	for _, mode := range slices.Sorted(maps.Keys(s.beside)) {
+		own := &row{load: batchDecryptLoad(b, s.daemons[mode], goalSize)}
+		other := &row{load: batchDecryptLoad(b, s.beside[mode], goalSize)}
+
+		s.take(b, s.rounds, s.slice, own, other)
+		show(b, "decrypt/"+mode, compared(own, other, "beside"))
+	}
+}
+
 // batches compares the per-item throughput of batch requests with that of single requests.
 func (s *bench) batches(b *testing.B) {
 	var rows []*row
@@ -52,4 +80,6 @@ func (s *bench) batches(b *testing.B) {
 			"single-cpu-us": cpuPerOperation(single), "item-cpu-us": cpuPerOperation(batch) / batchItems,
 		})
 	}
+
+	s.batchesBeside(b)
 }

@@ -102,20 +102,26 @@ func decryptLoad(b *testing.B, s *server, size int) *load {
 	return decryptLoadIn(b, s, benchContext, size)
 }
 
-func decryptLoadIn(b *testing.B, s *server, contextName string, size int) *load {
-	c, err := dial(b.Context(), s)
+// sendOnce sends a load's request and returns the response.
+func sendOnce[T any](b *testing.B, l *load) (response T) {
+	c, err := dial(b.Context(), l.server)
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer func() { _ = c.Close() }() // no request is in flight
-	body, err := c.do(encryptLoadIn(b, s, encryptPath, contextName, size).request)
-	var sealed wire.EncryptResponse
+
+	body, err := c.do(l.request)
 	if err == nil {
-		err = json.Unmarshal(body, &sealed)
+		err = json.Unmarshal(body, &response)
 	}
 	if err != nil {
-		b.Fatalf("%s: %v", s.name, err)
+		b.Fatalf("%s: %v", l.server.name, err)
 	}
+	return response
+}
+
+func decryptLoadIn(b *testing.B, s *server, contextName string, size int) *load {
+	sealed := sendOnce[wire.EncryptResponse](b, encryptLoadIn(b, s, encryptPath, contextName, size))
 	return newLoad(b, s, decryptPath, wire.DecryptRequest{Ciphertext: sealed.Ciphertext, Context: contextName}, func(r wire.DecryptResponse) error {
 		if !bytes.Equal(r.Plaintext, plaintext(size)) {
 			return errors.New("the decrypted plaintext does not match the original")

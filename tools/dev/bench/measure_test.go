@@ -67,7 +67,7 @@ var (
 func (o *options) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.daemon, "daemon", "bin/cryptoserved", "`path` to the cryptoserved binary to measure")
 	flags.StringVar(&o.beside, "beside", "", "`path` to a second cryptoserved binary, such as a build of the "+
-		"parent commit, to compare the single and steady groups and the scale row writes with")
+		"parent commit, to compare the single, batch and steady groups and the scale row writes with")
 	flags.StringVar(&o.vault, "vault", "", "`path` to a vault binary to compare the transit, steady and scale groups with")
 	flags.StringVar(&o.scaleList, "scale", "", "comma-separated `rows` of the scale group, each NAME or NAME=RECORDS "+
 		"(default: "+defaultScaleRows+")")
@@ -324,7 +324,7 @@ func newBench(b *testing.B, o *options) *bench {
 	}
 	for _, mode := range o.modes() {
 		s.daemons[mode] = s.startDaemon(b, mode, mode, o.daemon)
-		if o.beside != "" && o.only[partSingle] {
+		if o.beside != "" && (o.only[partSingle] || o.only[partBatch]) {
 			s.beside[mode] = s.startDaemon(b, mode+"-beside", mode, o.beside)
 		}
 	}
