@@ -44,8 +44,8 @@ func Application(state credential.State, tenant Tenant, a *entity.Application, o
 	}
 	p.Unchanged = append(p.Unchanged, listItem("message keys already issued in these contexts, until they expire "+
 		"(their use is not audited)", messageKeyContexts, "")...)
-	p.FollowUps = append(p.FollowUps, listItem("search the audit log for data decrypted with the stolen credential in "+
-		"these contexts", read, "")...)
+	p.FollowUps = append(p.FollowUps, listItem("run 'cryptoserve audit reads' to find the data that the stolen "+
+		"credential decrypted in these contexts", read, "")...)
 	p.FollowUps = append(p.FollowUps, patternGrantItems(tenant, a)...)
 	return p
 }
