@@ -243,9 +243,9 @@ func (k *knownNames) subject(period Period) (subject, error) {
 	}
 
 	found := k.subjects[ids[0]]
-	if ids[0] != k.query.Subject && !found.createdAt.Before(period.To) {
-		return subject{}, fmt.Errorf("%q (%s) was created after the period; give the ID of the subject that had the name",
-			k.query.Subject, ids[0])
+	if !found.createdAt.Before(period.To) {
+		return subject{}, fmt.Errorf("%q (%s) was created after the period; check the dates, or give the ID of the "+
+			"subject that had the name", k.query.Subject, ids[0])
 	}
 	return subject{ids[0], found.tenant}, nil
 }

@@ -23,7 +23,8 @@ const (
 
 var reasonTexts = map[Reason]string{
 	ReasonUnproven:     "no read matches the row, but the evidence cannot rule one out; see below",
-	ReasonUnparsable:   "a value is not a ciphertext in a known form; export binary columns as hex or base64",
+	ReasonUnparsable:   "a value is not a ciphertext in a known form; leave out plaintext columns, and export binary " +
+		"columns as hex or base64",
 	ReasonNoValue:      "the row has only empty or NULL values; add its earlier values from a backup",
 	ReasonOtherContext: "a value belongs to another context; run the command for that context",
 	ReasonUnknownKey: "the evidence does not know a value's key version, which may be another cluster's; use an " +
@@ -35,9 +36,9 @@ var reasonTexts = map[Reason]string{
 // readLimits is what no audit log can show.
 var readLimits = []string{
 	"decryption with keys that exist elsewhere, such as imported keys",
-	"keys that were obtained before the evidence begins",
-	"streams that were started before the evidence or its fingerprints begin",
-	"reads from a restored copy of the cluster",
+	"keys that were obtained, and streams that were started, before the evidence or its fingerprints begin",
+	"reads from a restored copy of the cluster, or from nodes that kept serving after a promotion or a forced new cluster",
+	"reads whose records an undetected rollback of all disks erased, unless an external witness had signed them",
 	"guesses that were confirmed through blind indexes or convergent encryption",
 	"plaintext that was copied, whether to another row, a cache or a log, or by another subject",
 }
@@ -88,7 +89,8 @@ func summarize(scan *readScan, report *Report, m *matches) ReadsSummary {
 	}
 	if m.unmatched > 0 {
 		s.addUnproven("%d of the subject's reads match no supplied ciphertext; add the context's other columns and "+
-			"tables, and earlier values from backups, and use evidence that includes every later rewrap", m.unmatched)
+			"tables, and earlier values from backups, check that no value is truncated, and use evidence that includes "+
+			"every later rewrap", m.unmatched)
 	}
 	if m.unmatchedEarlier > 0 {
 		s.addUnproven("the unmatched reads include %d from streams that started before the period and did not complete, "+
@@ -108,7 +110,8 @@ func (s *ReadsSummary) checkEvidence(scan *readScan, report *Report) {
 	if covered := report.Covered; covered == nil {
 		s.addUnproven("the evidence covers no period for all nodes")
 	} else if needed.From.Before(covered.From) || needed.To.After(covered.To) {
-		s.addUnproven("the evidence covers the time %s, but not all of the time %s; export a longer period",
+		s.addUnproven("the evidence covers the time %s, but not all of the time %s; export a longer period, or choose "+
+			"an end before the export",
 			describePeriod(covered.From, covered.To, ""), describePeriod(needed.From, needed.To, ""))
 	}
 
@@ -120,7 +123,7 @@ func (s *ReadsSummary) checkEvidence(scan *readScan, report *Report) {
 	case a.FingerprintsSince == nil:
 		s.addUnproven("the cluster did not record fingerprints yet; it starts when its upgrade is finalized")
 	case needed.From.Before(*a.FingerprintsSince):
-		s.addUnproven("the cluster has recorded fingerprints only since its upgrade or site restore at %s; choose a later start",
+		s.addUnproven("the cluster has recorded fingerprints only since its upgrade, site restore or disk rollback at %s; choose a later start",
 			formatTime(*a.FingerprintsSince))
 	}
 }

@@ -49,7 +49,7 @@ func (s *Service) attest(ctx context.Context, c *usecase.Call, from, to time.Tim
 	if tenant := view.Tenant(in.Tenant).Record(); tenant != nil {
 		p.Scope.TenantName = tenant.Name
 	}
-	p.FingerprintsSince = fingerprintsSince(view.Cluster())
+	p.FingerprintsSince = fingerprintsSince(view.Cluster(), view.Past().Seen.LastRollback())
 
 	addRemoved := s.attestRemoved(ctx, from, to)
 	start, end := wholeSeconds(from, to)
@@ -70,11 +70,14 @@ func (s *Service) attest(ctx context.Context, c *usecase.Call, from, to time.Tim
 	return json.Marshal(p)
 }
 
-// fingerprintsSince returns the value of audit.Attestation.FingerprintsSince.
-func fingerprintsSince(cluster *entity.Cluster) *time.Time {
+// fingerprintsSince returns the value of audit.Attestation.FingerprintsSince. A disk rollback, if not zero, erased records
+// together with the checkpoints that would reveal it.
+func fingerprintsSince(cluster *entity.Cluster, rollback time.Time) *time.Time {
 	switch {
 	case !cluster.Since9(), cluster.FingerprintsSince == entity.UnknownTime:
 		return nil
+	case rollback.After(time.UnixMilli(cluster.FingerprintsSince)):
+		return new(rollback.UTC())
 	case cluster.FingerprintsSince == 0:
 		return &time.Time{}
 	default:

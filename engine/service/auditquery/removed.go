@@ -33,6 +33,9 @@ type removedLog struct {
 
 	store     archive.Store
 	removedAt time.Time
+	// forced means that a node has forced a new cluster. It may have missed a restart of this member, so an archived
+	// shutdown need not be the last.
+	forced bool
 }
 
 // archiveReaders keeps the readers of the current archive, which cache listings and hashes.
@@ -56,7 +59,7 @@ func (s *Service) removedLogs(since time.Time, only string) (logs []removedLog) 
 	for _, m := range view.Members() {
 		if m.Status == entity.MemberRemoved && active[m.ID] != nil && m.RemovedAt >= since.UnixMilli() &&
 			(only == "" || only == m.ID) {
-			logs = append(logs, removedLog{active[m.ID], store, time.UnixMilli(m.RemovedAt)})
+			logs = append(logs, removedLog{active[m.ID], store, time.UnixMilli(m.RemovedAt), view.Cluster().TimesForced > 0})
 		}
 	}
 	return logs
@@ -120,7 +123,7 @@ func (l removedLog) tail(end archive.End, from, to time.Time) (text string, know
 			end.Last), true
 	case end.Last == 0:
 		return "the node was removed, and has no records in the audit archive", false
-	case !end.Stopped || behind:
+	case !end.Stopped || behind || l.forced:
 		return "the node was removed, and its archive ends at " + at + " without a record of its last shutdown; " +
 			"any records that it had not signed yet are not in the archive", false
 	}

@@ -35,4 +35,9 @@ func TestUnarchivedTail(t *testing.T) {
 			t.Errorf("%s: got %q, %t, want %q, %t", name, text, known, tt.text, tt.known)
 		}
 	}
+
+	l.forced = true
+	if text, _ := l.tail(archive.End{Last: 9, Stopped: true}, time.Time{}, time.Time{}); text == "" {
+		t.Error("after a forced new cluster, a clean stop passes for the node's last")
+	}
 }
