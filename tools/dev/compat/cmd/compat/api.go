@@ -62,6 +62,15 @@ func compareAPIs(ctx context.Context) (lines []compat.Line, differences []string
 	return lines, differences, err
 }
 
+// announcedChanges are the oasdiff checks for new response fields and new enum values, such as error codes. The manual
+// tells clients to accept both.
+var announcedChanges = map[string]bool{
+	"response-optional-property-added":   true,
+	"response-required-property-added":   true,
+	"response-property-enum-value-added": true,
+	"response-property-became-not-enum":  true,
+}
+
 // contract returns the changes to the OpenAPI document that would break existing clients, and the number of operations in
 // the release.
 func (c *comparer) contract(ctx context.Context) (differences []string, operations int, err error) {
@@ -86,9 +95,8 @@ func (c *comparer) contract(ctx context.Context) (differences []string, operatio
 	}
 	for _, d := range list {
 		// Count only oasdiff level 3 (errors), because changes at lower levels, such as a relaxed pattern, need not
-		// break clients. Also allow new enum values in responses, such as new error codes, which the document
-		// announces with x-extensible-enum.
-		if d.Level < 3 || d.ID == "response-property-enum-value-added" || d.ID == "response-property-became-not-enum" {
+		// break clients.
+		if d.Level < 3 || announcedChanges[d.ID] {
 			continue
 		}
 		differences = append(differences, strings.TrimSpace(fmt.Sprintf("%s: %s %s: %s", document, d.Operation, d.Path, d.Text)))
