@@ -10,7 +10,7 @@ import (
 
 var ciphertextSearchAlert = alert{Level: "notice", Lines: []string{
 	"Rewrapped copies of this value have other fingerprints. Follow each copy to see who read it.",
-	"A search cannot prove that a value was not read. For that, use 'cryptoserve audit reads'.",
+	"A search cannot prove that a value was not read. For that, see 'cryptoserve audit reads --help'.",
 }}
 
 // fingerprintPattern keeps a ciphertext that is pasted into the fingerprint field out of URLs, which browser histories

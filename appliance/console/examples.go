@@ -114,10 +114,10 @@ func contextExample(v *request, c *wire.Context) section {
 		file = "FILE"
 	}
 
-	options := "--context " + name + " --token-file " + file
-	commands := "echo hello | cryptoserve encrypt " + options + " > hello.enc\ncryptoserve decrypt " + options + " < hello.enc"
+	encrypt := "echo hello | cryptoserve encrypt --context " + name + " --token-file " + file + " > hello.enc\n"
+	decrypt := "cryptoserve decrypt --context " + name + " --token-file " + file + " < hello.enc"
 	return section{
 		Title: "Example", Text: []string{"Only applications can encrypt. " + text},
-		Code: &code{Label: "CLI", Text: register + commands},
+		Code: &code{Label: "CLI", Text: register + encrypt + decrypt},
 	}
 }

@@ -36,7 +36,7 @@ missing from the result, a note on standard error gives the reason.
 
 --ciphertext finds who read one value, and sends only its fingerprint. A rewrapped copy
 has another fingerprint, which is listed below the rewrap's record. To prove that a value
-was not read, use 'cryptoserve audit reads'.`,
+was not read, see 'cryptoserve audit reads --help'.`,
 		Example: `  cryptoserve audit search --context user-pii --result denied --since 24h
   cryptoserve audit search --changes --since 7d
   cryptoserve audit search --ciphertext letter.enc
@@ -122,7 +122,7 @@ func (a *app) printAudit(found *wire.AuditResponse, fingerprint string) error {
 	}
 	if fingerprint != "" {
 		a.note("rewrapped copies have other fingerprints; pass the other side of each rewrap to --ciphertext")
-		a.note("a search cannot prove that a value was not read; for that, use 'cryptoserve audit reads'")
+		a.note("a search cannot prove that a value was not read; for that, see 'cryptoserve audit reads --help'")
 	}
 	if found.Absent != "" {
 		return &hintError{

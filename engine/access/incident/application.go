@@ -44,7 +44,7 @@ func Application(state credential.State, tenant Tenant, a *entity.Application, o
 	}
 	p.Unchanged = append(p.Unchanged, listItem("message keys already issued in these contexts, until they expire "+
 		"(their use is not audited)", messageKeyContexts, "")...)
-	p.FollowUps = append(p.FollowUps, listItem("run 'cryptoserve audit reads' to find the data that the stolen "+
+	p.FollowUps = append(p.FollowUps, listItem("see 'cryptoserve audit reads --help', and find the data that the stolen "+
 		"credential decrypted in these contexts", read, "")...)
 	p.FollowUps = append(p.FollowUps, patternGrantItems(tenant, a)...)
 	return p
