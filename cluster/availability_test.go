@@ -291,6 +291,18 @@ func TestInvariant24SlowDisks(t *testing.T) {
 	})
 }
 
+// proposeLargeBatches commits entries that take count requests to replicate, because they are too large for extendBatch.
+func proposeLargeBatches(t *testing.T, leader *Node, count int) {
+	t.Helper()
+
+	large := []fence.Refresh{{Node: strings.Repeat("x", extendedBatchBytes/raftBatch)}}
+	for range count * raftBatch {
+		if err := leader.tick(t.Context(), large); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestInvariant24DelayedTransfer(t *testing.T) {
 	withFaultyCluster(t, func(t *testing.T, g faultyCluster) {
 		leader := g.leader()
@@ -298,12 +310,7 @@ func TestInvariant24DelayedTransfer(t *testing.T) {
 
 		// The successor keeps accepting entries, but needs many requests to catch up.
 		g.of(successor).syncTime.Store(int64(time.Second))
-		large := []fence.Refresh{{Node: strings.Repeat("x", extendedBatchBytes/raftBatch)}}
-		for range 20 * raftBatch {
-			if err := leader.tick(t.Context(), large); err != nil {
-				t.Fatal(err)
-			}
-		}
+		proposeLargeBatches(t, leader, 20)
 
 		// Otherwise the successor would count as slow, and no transfer would start.
 		g.of(g.other(leader, successor)).syncTime.Store(int64(600 * time.Millisecond))

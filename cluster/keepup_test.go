@@ -3,8 +3,6 @@ package cluster
 import (
 	"testing"
 	"time"
-
-	"cryptoserve/cluster/state/statetest"
 )
 
 func TestRevocationsStopWaitingForANodeThatAppliesNothing(t *testing.T) {
@@ -40,9 +38,7 @@ func TestRevocationsStopWaitingForANodeThatFallsBehind(t *testing.T) {
 		slow := g.other(leader)
 
 		g.of(slow).syncTime.Store(int64(3 * time.Second))
-		for range 25 * raftBatch {
-			mustPropose(t, leader, statetest.LeaseOne)
-		}
+		proposeLargeBatches(t, leader, 25)
 		time.Sleep(35 * time.Second)
 
 		before := slow.View().Applied()
