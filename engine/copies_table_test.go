@@ -120,7 +120,7 @@ var settingsTypes = map[string]settingsType{
 		omits: map[string]string{
 			"cryptoserve.app.appCreateCommand cryptoserve.grantsOption.addTo": "",
 		},
-		notCopies: "sdk.Config.requestCredential console.applicationOperations",
+		notCopies: "sdk.Config.requestCredential console.createApplication",
 	},
 	"wire.ChangeApplicationRequest": {other: "Revision", notCopies: "devnode.resetGrants"},
 	"manifest.Application":          {notCopies: "manifest.planner.deferGrants manifest.Application.sortGrants manifest.Application.setGrants"},
@@ -152,7 +152,7 @@ var settingsTypes = map[string]settingsType{
 			"manifest.planner.holdBackNamedKeys",
 	},
 	"grantspec.Lists":   {},
-	"wire.Grant":        {notCopies: "console.applicationOperations"},
+	"wire.Grant":        {notCopies: "console.createApplication"},
 	"wire.PrefixGrant":  {notCopies: "devnode.resetGrants"},
 	"wire.SecretGrant":  {},
 	"wire.SigningGrant": {},

@@ -19,6 +19,7 @@ var calledImplicitly = []string{"init", "main", "Is", "Unwrap", "SetWriteDeadlin
 
 // uncalled lists the functions that no shipped Go code uses, with the reason to keep each.
 var uncalled = map[string]string{
+	"appliance/console.cell.HasLongWord":        "A template calls it",
 	"appliance/console.code.DownloadURL":        "A template calls it",
 	"appliance/console.field.Optional":          "A template calls it",
 	"appliance/console.field.Revealed":          "A template calls it",
