@@ -120,15 +120,15 @@ __all__ = [
     "label",
 ]
 
-# The errors of encrypted columns need SQLAlchemy, which is optional, so they are imported on first use.
+# RewrapError needs SQLAlchemy, which is optional, so the errors of encrypted columns are imported on first use.
 if TYPE_CHECKING:
     from .column_rewrap import RewrapError as RewrapError  # noqa: F401
-    from .sql_guard import EncryptedColumnError as EncryptedColumnError  # noqa: F401
+    from .column_values import EncryptedColumnError as EncryptedColumnError  # noqa: F401
 else:
 
     def __getattr__(name: str) -> type:
         """Imports an error class of encrypted columns."""
-        module = {"EncryptedColumnError": ".sql_guard", "RewrapError": ".column_rewrap"}.get(name)
+        module = {"EncryptedColumnError": ".column_values", "RewrapError": ".column_rewrap"}.get(name)
         if module is None:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         return getattr(importlib.import_module(module, __name__), name)

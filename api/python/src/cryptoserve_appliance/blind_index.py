@@ -14,7 +14,7 @@ from sqlalchemy.engine import Engine
 from sqlalchemy.ext.compiler import compiles
 from sqlalchemy.sql import elements, expression, operators, visitors
 
-from . import column_batches, fields, sql_guard
+from . import column_batches, column_values, sql_guard
 from .sql_guard import EncryptedColumnError
 
 SEARCH_OPERATORS = (operators.eq, operators.ne, operators.in_op, operators.not_in_op)
@@ -55,12 +55,12 @@ class Digest(sqlalchemy.TypeDecorator):  # type: ignore[misc]
 
     def __init__(self, key: str, version: int, column_name: str) -> None:
         self.key, self.version, self.column_name = key, version, column_name
-        self.job = (fields.index_all, key, version, column_name)
+        self.job = column_values.index_job(key, version, column_name)
         super().__init__()
 
     def process_bind_param(self, value: Optional[str], dialect: object) -> Optional[str]:
         """Computes the index of one value."""
-        return column_batches.convert(self.job, value)
+        return column_values.convert(self.job, value)
 
     def _cached_bind_processor(self, dialect: Any) -> Any:
         if column_batches.can_defer(dialect):
@@ -148,14 +148,14 @@ class Uncast(sqlalchemy.types.UserDefinedType):  # type: ignore[misc]
 
     def bind_processor(self, dialect: Any) -> Any:
         """Replaces the ciphertext of a Pydantic field by its plaintext, as a search of the index does."""
-        return lambda value: column_batches.convert((list,), value)
+        return lambda value: column_values.convert((list,), value)
 
     def literal_processor(self, dialect: Any) -> Any:
         """Renders the text in offline SQL."""
         return sqlalchemy.String().literal_processor(dialect)
 
 
-def _is_index_of(index: Any, column: Any, job: column_batches.Job) -> bool:
+def _is_index_of(index: Any, column: Any, job: column_values.Job) -> bool:
     """Whether two columns of a table, alias or subquery come from an index and its column in the same row.
 
     The index must be the result of ``job`` in every row, which is not the case in a union of different tables.

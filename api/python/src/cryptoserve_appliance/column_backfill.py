@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Any, List, Optional, Sequence, Set
 
 from . import fields
-from .column_batches import Job
 from .column_credential import require_keys, require_sibling_keys
+from .column_values import SEARCH_PLAINTEXT, Job
 from .column_walk import Change, Rows
-from .columns import SEARCH_PLAINTEXT, EncryptedString
+from .columns import EncryptedString
 from .sql_guard import EncryptedColumnError
 
 _VALUE, _INDEX = 0, 1  # positions in a row, and in Rows.written

@@ -20,10 +20,10 @@ from sqlalchemy import event, orm
 from sqlalchemy.engine import Engine, cursor
 
 from . import fields, labels
+from .column_values import Job, compute, failure
 from .errors import CryptoServeError
-from .sql_guard import Encrypted, EncryptedColumnError
+from .sql_guard import Encrypted
 
-Job = Tuple[Any, ...]  # a function such as fields.encrypt_all, followed by its arguments other than the values
 Prepared = Dict[Tuple[Job, str], List[fields.Result]]  # unused results by job and plaintext
 
 READ_AHEAD = 1000  # rows that are decrypted together when a result is read row by row
@@ -38,45 +38,6 @@ class Pending:
 
     def __init__(self, job: Job, value: Any) -> None:
         self.job, self.value, self.done = job, value, False
-
-
-def _failure(cause: Exception) -> EncryptedColumnError:
-    error = EncryptedColumnError(f"a column value could not be encrypted or indexed: {cause}")
-    error.__dict__.update(vars(cause), orig=cause)  # copy attributes such as status_code and retryable
-    return error
-
-
-def _compute(job: Job, values: List[Any]) -> List[fields.Result]:
-    """Runs a job. The ciphertext of a Pydantic field stands for its plaintext."""
-    function, *arguments = job
-    if set(map(type, values)) <= {str}:
-        return function(*arguments, values)  # type: ignore[no-any-return]
-    results = list(values)
-    sealed: Dict[Tuple[str, Optional[bytes]], List[int]] = defaultdict(list)
-    todo = []
-    for position, value in enumerate(values):
-        if not isinstance(value, str):
-            raise TypeError(f"an encrypted field takes a str, not {type(value).__name__}")
-        if isinstance(value, fields.Sealed):
-            if value.genuine and job == (fields.encrypt_all, value.context, value.associated_data):
-                results[position] = str(value)  # this needs no permission to decrypt
-                continue
-            sealed[value.context, value.associated_data].append(position)
-        todo.append(position)
-    for encoding, positions in sealed.items():
-        for position, result in zip(positions, fields.decrypt_all(*encoding, [values[p] for p in positions])):
-            results[position] = fields.only([result])
-    for position, result in zip(todo, function(*arguments, [results[p] for p in todo])):
-        results[position] = result
-    return results
-
-
-def convert(job: Job, value: object) -> Optional[str]:
-    """Runs a job on one value immediately."""
-    try:
-        return None if value is None else fields.only(_compute(job, [value]))
-    except (CryptoServeError, TypeError) as cause:
-        raise _failure(cause) from cause
 
 
 def deferring(job: Job) -> Callable[[object], Optional[Pending]]:
@@ -110,7 +71,7 @@ def _prepare(flush: Any) -> Prepared:
                 wanted[job].append(value)
     prepared: Prepared = defaultdict(list)
     for job, values in wanted.items():
-        for value, result in zip(values, _compute(job, values)):
+        for value, result in zip(values, compute(job, values)):
             prepared[job, value].append(result)  # each is used once, so equal values get different ciphertexts
     return prepared
 
@@ -142,7 +103,7 @@ def _resolve(rows: Sequence[Any]) -> None:
                 pending.value = ready.pop()
             else:
                 todo.append(pending)
-        for pending, result in zip(todo, _compute(job, [pending.value for pending in todo])):
+        for pending, result in zip(todo, compute(job, [pending.value for pending in todo])):
             pending.value = result
         for pending in placeholders:
             if isinstance(pending.value, CryptoServeError):
@@ -168,7 +129,7 @@ def _before_cursor_execute(_conn: Any, _cursor: Any, sql: str, parameters: Any, 
         try:
             _resolve(context.parameters)
         except (CryptoServeError, TypeError) as cause:
-            raise _failure(cause) from cause
+            raise failure(cause) from cause
         context._encrypted_columns_resolved = True
     return sql, type(parameters)(map(_substitute, parameters)) if many and not paged else _substitute(parameters)
 

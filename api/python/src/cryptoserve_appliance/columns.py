@@ -6,7 +6,7 @@ import contextlib
 import functools
 import importlib
 import sys
-from typing import Any, Callable, Iterable, List, Optional, Sequence, Set, Tuple
+from typing import Any, Callable, Iterable, List, Optional, Set, Tuple
 
 import sqlalchemy
 from sqlalchemy import event
@@ -26,14 +26,13 @@ from . import (
     width_guard,
 )
 from .blind_index import BlindIndex
+from .column_values import SEARCH_PLAINTEXT, ColumnOptions, Job, convert
 from .errors import DecryptionError
 from .row_binding import RowBinding
 from .sql_guard import Encrypted, EncryptedColumnError, encrypted_type
 
-SEARCH_PLAINTEXT, SEARCH_INDEX = "search-plaintext", "search-index"  # the values of ``converting``
 
-
-class EncryptedString(Encrypted):
+class EncryptedString(ColumnOptions, Encrypted):
     """The type of a column that is encrypted in the database: ``Column(EncryptedString("user-pii"))``.
 
     The database type is TEXT, or VARCHAR if ``length`` is given. Reading a value that is not encrypted raises
@@ -48,7 +47,6 @@ class EncryptedString(Encrypted):
     """
 
     cache_ok = True
-    converting: Optional[str] = None
     digest: Optional[blind_index.Digest] = None  # set if the column has a blind index
 
     class Comparator(Encrypted.Comparator):
@@ -74,25 +72,23 @@ class EncryptedString(Encrypted):
         column_name: Optional[str] = None,
         converting: Optional[str] = None,
     ) -> None:
-        if converting not in (None, SEARCH_PLAINTEXT, SEARCH_INDEX) or converting and strict:
-            raise ValueError(f"converting must be {SEARCH_PLAINTEXT!r} or {SEARCH_INDEX!r}, and excludes strict")
-        if associated_data and (bound or migrating):
-            raise ValueError("associated_data cannot be combined with bound or migrating")
-
-        self.context, self.length, self.associated_data = context, length, associated_data
-        self.strict = not converting if strict is None else bool(strict)
-        self.bound, self.migrating, self.column_name = bound, migrating, column_name
-        self._given_name, self.converting = column_name, converting
+        self.set_options(
+            context,
+            strict=strict,
+            associated_data=associated_data,
+            bound=bound,
+            migrating=migrating,
+            column_name=column_name,
+            converting=converting,
+        )
+        self.length = length
         self.used_in: Set[str] = set()  # the columns that errors name; copies for a dialect share the set
         _install()
         super().__init__(length)
 
     def __repr__(self) -> str:
-        options = {name: getattr(self, name) for name in ("length", "associated_data", "bound", "migrating")}
-        options |= {"column_name": self._given_name, "converting": self.converting}
-        given = "".join(f", {name}={value!r}" for name, value in options.items() if value)
-        if not self.strict and not self.converting:
-            given += ", strict=False"
+        options = ({"length": self.length} if self.length else {}) | self.given_options()
+        given = "".join(f", {name}={value!r}" for name, value in options.items())
         return f"{type(self).__name__}({self.context!r}{given})"
 
     @property
@@ -110,73 +106,24 @@ class EncryptedString(Encrypted):
         column.type = kind
         vars(column).pop("comparator", None)
 
-    def _binding(self, bound: bool) -> Optional[bytes]:
-        if not bound:
-            return self.associated_data
-        if self.column_name is None:
-            raise EncryptedColumnError(
-                "a bound EncryptedString is not directly the type of a table's column",
-                hint='pass column_name="TABLE.COLUMN"',
-            )
-        return self.column_name.encode()
-
-    def encoding(self) -> Tuple[str, Optional[bytes]]:
-        """Returns the context and the associated data of new values."""
-        return self.context, self._binding(self.bound)
+    def name_in_errors(self) -> str:
+        """Names every column that shares this type."""
+        return " or ".join(sorted(self.used_in)) or self.column_name or f"of type {self!r}"
 
     def protection(self) -> Tuple[object, ...]:
         """Returns the class and every option but the length."""
         binding = self.associated_data, self.bound, self.migrating, self._given_name
         return type(self), self.context, self.strict, self.converting, binding
 
-    def value_job(self) -> column_batches.Job:
-        """Returns the batch job that gives a written value its stored form."""
-        return (fields.keep_plaintext_all,) if self.converting else (fields.encrypt_all, *self.encoding())
-
-    def write_jobs(self) -> List[column_batches.Job]:
+    def write_jobs(self) -> List[Job]:
         """Returns the batch jobs that each written value needs."""
         if not self.batches:
             return []
         return [self.value_job(), *([self.digest.job] if self.digest is not None else [])]
 
-    def read(self, stored: Sequence[Optional[str]]) -> List[Any]:
-        """Returns the plaintext, None or the error for each stored value."""
-        return self.inspect(stored)[0]
-
-    def inspect(self, stored: Sequence[Optional[str]]) -> Tuple[List[Any], List[int]]:
-        """Like read, but also returns the positions of the values that are plaintext or have the other binding."""
-        results: List[Any] = list(stored)
-        sealed, outdated = [], []
-        for position, value in enumerate(results):
-            if value is None:
-                continue
-            if fields.is_sealed(value):
-                sealed.append(position)
-            elif self.strict:
-                results[position] = self._not_encrypted()
-            else:
-                outdated.append(position)
-        for position, result in zip(sealed, fields.decrypt_all(*self.encoding(), [results[p] for p in sealed])):
-            results[position] = result
-        if self.migrating:
-            failed = [p for p in sealed if isinstance(results[p], DecryptionError)]
-            other = fields.decrypt_all(self.context, self._binding(not self.bound), [str(stored[p]) for p in failed])
-            for position, result in zip(failed, other):
-                results[position] = result
-            outdated += failed
-        return results, outdated
-
-    def _not_encrypted(self) -> DecryptionError:
-        column = " or ".join(sorted(self.used_in)) or self.column_name or f"of type {self!r}"
-        return fields.not_encrypted(
-            f"a value in the column {column}",
-            "if the column is not fully converted, declare it with strict=False until backfill has encrypted it; "
-            "otherwise the value was altered, so restore it",
-        )
-
     def process_bind_param(self, value: Optional[str], dialect: object) -> Optional[str]:
         """Encrypts one value before it is written."""
-        return column_batches.convert(self.value_job(), value)
+        return convert(self.value_job(), value)
 
     def process_result_value(self, value: Optional[str], dialect: object) -> Optional[str]:
         """Decrypts one value after it is read."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any, Callable, Iterator, Optional, Type, TypeVar
 
 from . import model_guard
+from .column_values import EncryptedColumnError as EncryptedColumnError
 from .fields import MARK as MARK
 from .fields import Sealed
 from .fields import configure as configure
@@ -116,4 +117,3 @@ else:
     from .columns import Ciphertext as Ciphertext
     from .columns import EncryptedString as EncryptedString
     from .columns import encrypted_attribute as encrypted_attribute
-    from .sql_guard import EncryptedColumnError as EncryptedColumnError

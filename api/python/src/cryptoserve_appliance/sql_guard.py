@@ -14,7 +14,7 @@ from sqlalchemy import event, exc
 from sqlalchemy.engine import Engine
 from sqlalchemy.sql import elements, expression, functions, operators, visitors
 
-from .errors import CryptoServeError
+from .column_values import EncryptedColumnError as EncryptedColumnError
 
 _NULL_TESTS = (operators.is_, operators.is_not, operators.is_distinct_from, operators.is_not_distinct_from)
 _SAFE_FUNCTIONS = ("count", "coalesce")
@@ -22,14 +22,8 @@ _CHECKED = "_encrypted_columns_checked"
 
 CHECKS: List[Callable[[Any], None]] = []  # further checks, each called once with every compiled statement
 
-
-class EncryptedColumnError(CryptoServeError, exc.DontWrapMixin):  # type: ignore[misc]  # untyped in version 1.4
-    """An encrypted column was misused, or a value could not be encrypted (``orig`` is then the cause).
-
-    SQLAlchemy does not wrap it in a StatementError, whose text would include the plaintext parameters.
-    """
-
-    orig: Optional[Exception] = None
+# column_values cannot name this base, because SQLAlchemy is optional. The wrapper's text would hold the plaintext.
+EncryptedColumnError.__bases__ += (exc.DontWrapMixin,)
 
 
 def _reject(use: str) -> NoReturn:
