@@ -80,7 +80,7 @@ def execute(engine: Any, *statements: str) -> None:
 
 @pytest.fixture
 def go_column(db: Any, node: Node, signed_in: Path) -> Any:
-    """Runs columnreader on people.v."""
+    """Runs columnreader on people.v. Its ``start`` returns the running process instead."""
     (credential,) = (signed_in / "apps").glob("*.json")
     settings = {"SERVER": node.url, "CA": str(node.dir / "ca.pem"), "TOKEN_FILE": str(credential)}
     environment = {**os.environ, **{f"CRYPTOSERVE_{name}": value for name, value in settings.items()}}
@@ -92,4 +92,10 @@ def go_column(db: Any, node: Node, signed_in: Path) -> Any:
     }[db.dialect.name]
     command = [str(PROGRAMS / "columnreader"), "-driver", driver, "-dsn", dsn]
     command += ["-table", "people", "-column", "v", "-context", "user-pii"]
-    return lambda *arguments: subprocess.run([*command, *arguments], env=environment, capture_output=True, text=True)
+
+    def run(*arguments: str) -> Any:
+        return subprocess.run([*command, *arguments], env=environment, capture_output=True, text=True)
+
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    run.start = lambda *arguments: subprocess.Popen([*command, *arguments], env=environment, **pipes)
+    return run

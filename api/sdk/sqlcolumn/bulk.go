@@ -10,11 +10,15 @@ import (
 )
 
 // EncryptAll returns the values to store for the plaintexts, in order. NULL stays NULL. If any value fails, EncryptAll
-// returns no values.
+// returns no values. Like Value, it does not encrypt in the phases SearchPlaintext and SearchIndex.
 func (c *Column) EncryptAll(ctx context.Context, plaintexts []sql.NullString) ([]sql.NullString, error) {
 	if err := c.checkRows(len(plaintexts)); err != nil {
 		return nil, err
 	}
+	if c.cfg.Phase.writesPlaintext() {
+		return c.keepAll(plaintexts)
+	}
+
 	stored, err := c.convert(plaintexts, conversion{
 		input: func(i int, text string) (sdk.Item, error) {
 			return sdk.Item{Data: []byte(text), AssociatedData: c.associatedData(i)}, checkText(text)
@@ -61,6 +65,7 @@ func (c *Column) DecryptAll(ctx context.Context, stored []sql.NullString) ([]sql
 	others := func(n int) [][]byte { return c.otherBindings(positions[n]) }
 	decrypt := func(items []sdk.Item) ([]sdk.Result, error) { return c.app.DecryptBatch(ctx, c.cfg.Context, items) }
 	return c.convert(stored, conversion{
+		keep: c.readsAsPlaintext,
 		input: func(i int, text string) (sdk.Item, error) {
 			ciphertext, err := decode(text)
 			if err == nil {
@@ -81,6 +86,7 @@ func (c *Column) DecryptAll(ctx context.Context, stored []sql.NullString) ([]sql
 
 // conversion describes a bulk operation. An error from input or output affects only that value.
 type conversion struct {
+	keep   func(text string) bool // selects the values that need no conversion; may be nil
 	input  func(i int, text string) (sdk.Item, error)
 	send   func([]sdk.Item) ([]sdk.Result, error)
 	output func([]byte) (string, error)
@@ -88,12 +94,18 @@ type conversion struct {
 
 // convert applies a conversion to the values that are not NULL.
 func (c *Column) convert(values []sql.NullString, how conversion) ([]sql.NullString, error) {
+	converted := make([]sql.NullString, len(values))
 	failures := make([]error, len(values))
 	items, positions := make([]sdk.Item, 0, len(values)), make([]int, 0, len(values))
 	for i, value := range values {
 		if !value.Valid {
 			continue
 		}
+		if how.keep != nil && how.keep(value.String) {
+			converted[i] = value
+			continue
+		}
+
 		var item sdk.Item
 		if item, failures[i] = how.input(i, value.String); failures[i] == nil {
 			items, positions = append(items, item), append(positions, i)
@@ -103,7 +115,6 @@ func (c *Column) convert(values []sql.NullString, how conversion) ([]sql.NullStr
 	if err != nil {
 		return nil, c.wrap(err)
 	}
-	converted := make([]sql.NullString, len(values))
 	for n, i := range positions {
 		if failures[i] = results[n].Err; failures[i] == nil {
 			converted[i].String, failures[i] = how.output(results[n].Data)

@@ -1,7 +1,6 @@
 package sqlcolumn
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/binary"
@@ -9,7 +8,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"cryptoserve/api/sdk"
@@ -25,6 +23,8 @@ var vaultPrefix = regexp.MustCompile(`^vault:v[0-9]+:`)
 var (
 	// ErrNotEncrypted means that a stored value is not a ciphertext.
 	ErrNotEncrypted = errors.New("the stored value is not encrypted; check where it came from, then encrypt it")
+	// ErrLooksEncrypted means that a text cannot be stored as plaintext, because a read would try to decrypt it.
+	ErrLooksEncrypted = errors.New("the value looks like a ciphertext, and the column still stores plaintext; reject this input")
 	// ErrNull means that NULL was scanned into a *string.
 	ErrNull = errors.New("the stored value is NULL; scan it into a **string or a *sql.NullString")
 	// ErrNotText means that a plaintext is not valid UTF-8.
@@ -95,6 +95,11 @@ type Config struct {
 	// IndexVersion is the version of IndexKey that computes the blind index, even after that key has been rotated. The
 	// default is 1.
 	IndexVersion uint32
+	// IndexColumn names the column that holds the blind index. Search requires it, and so does Backfill if IndexKey is
+	// set.
+	IndexColumn string
+	// Phase is the step that the conversion of a plaintext column has reached. It cannot be combined with BindRow.
+	Phase Phase
 }
 
 // Column encrypts and decrypts the values of one column. It is safe for concurrent use.
@@ -120,6 +125,12 @@ func New(app *sdk.App, cfg Config) (*Column, error) {
 		return nil, errors.New("sqlcolumn: Config.NormalizedKeys requires Config.BindRow without ExactKeys")
 	case cfg.Migrating && (cfg.BindRow || len(cfg.AssociatedData) > 0):
 		return nil, errors.New("sqlcolumn: Config.Migrating cannot be combined with BindRow or AssociatedData")
+	case cfg.Phase < Strict || cfg.Phase > AcceptPlaintext:
+		return nil, errors.New("sqlcolumn: Config.Phase must be Strict, SearchPlaintext, SearchIndex or AcceptPlaintext")
+	case cfg.Phase != Strict && cfg.BindRow:
+		return nil, errors.New("sqlcolumn: Config.Phase cannot be combined with BindRow; a row-bound column is always strict")
+	case cfg.IndexColumn != "" && (cfg.IndexKey == "" || cfg.IndexColumn == cfg.Name):
+		return nil, errors.New("sqlcolumn: Config.IndexColumn requires Config.IndexKey, and must differ from Config.Name")
 	}
 	cfg.IndexVersion = cmp.Or(cfg.IndexVersion, 1)
 	c := &Column{app: app, cfg: cfg, name: cfg.Table + "." + cfg.Name, binding: slices.Clone(cfg.AssociatedData)}
@@ -178,17 +189,14 @@ func plaintextString(plaintext []byte) (string, error) {
 
 func encode(ciphertext []byte) string { return prefix + base64.StdEncoding.EncodeToString(ciphertext) }
 
-// decode returns the ciphertext in a stored value. It checks the start of the header, so that a plaintext that happens
-// to begin with the prefix is not mistaken for a damaged ciphertext.
+// decode returns the ciphertext in a stored value.
 func decode(stored string) ([]byte, error) {
-	text, found := strings.CutPrefix(stored, prefix)
-	if !found {
-		text = stored[len(vaultPrefix.FindString(stored)):]
-		found = len(text) < len(stored)
+	if !isSealed(stored) {
+		return nil, ErrNotEncrypted
 	}
 
-	ciphertext, err := base64.StdEncoding.DecodeString(text)
-	if !found || err != nil || !bytes.Contains(ciphertext[:min(len(ciphertext), 9)], []byte(`{"v":`)) {
+	ciphertext, err := base64.StdEncoding.DecodeString(encodedPart(stored))
+	if err != nil {
 		return nil, ErrNotEncrypted
 	}
 	return ciphertext, nil

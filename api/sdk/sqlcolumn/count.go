@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"cryptoserve/api/wire"
@@ -159,13 +158,10 @@ func namesVersionOf(contextName, stored string) bool {
 	return origin.Format == messageKeyFormat && !origin.Local && origin.Context == contextName && origin.KeyID != ""
 }
 
-// otherCiphertext matches a damaged value, or a ciphertext of Vault, which has at least 28 bytes.
-var otherCiphertext = regexp.MustCompile(`^ENC:A..7InYiO|^vault:v[0-9]+:[A-Za-z0-9+/]{38,}={0,2}$`)
-
 func versionOf(stored string) string {
-	ciphertext, err := decode(stored)
-	if err != nil && !otherCiphertext.MatchString(stored) {
+	if !looksEncrypted(stored) {
 		return "plaintext"
 	}
+	ciphertext, _ := decode(stored) // a damaged value, or a ciphertext of Vault, names no version
 	return cmp.Or(protectionOf(ciphertext).KeyID, "unknown")
 }

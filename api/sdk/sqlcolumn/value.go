@@ -22,11 +22,17 @@ func (s scanner) Scan(src any) error { return s(src) }
 
 // Value returns a query argument that encrypts plaintext when the query runs. The plaintext is a string, a *string, a
 // sql.NullString, a sql.Null[string] or nil. NULL stays NULL.
+//
+// In the phases SearchPlaintext and SearchIndex, the argument is the plaintext, or fails with ErrLooksEncrypted.
 func (c *Column) Value(ctx context.Context, plaintext any) driver.Valuer {
 	encrypted := c.argument(plaintext, func(text string) (string, error) {
 		if err := c.checkRows(1); err != nil {
 			return "", err
 		}
+		if c.cfg.Phase.writesPlaintext() {
+			return text, c.wrap(checkStorable(text))
+		}
+
 		ciphertext, err := c.app.Encrypt(ctx, c.cfg.Context, []byte(text), sdk.Bind(c.associatedData(0)))
 		return encode(ciphertext), c.wrap(err)
 	})
@@ -46,7 +52,7 @@ func (c *Column) Value(ctx context.Context, plaintext any) driver.Valuer {
 
 // Index returns a query argument that computes the blind index of plaintext when the query runs: the HMAC of
 // "TABLE.COLUMN", a zero byte and the plaintext, in lowercase hex. It accepts the same types as Value. Write it to the
-// index column in the same statement as the value, and compare it with that column to search.
+// index column in the same statement as the value, in every phase. To search, use Search.
 func (c *Column) Index(ctx context.Context, plaintext any) driver.Valuer {
 	return c.argument(plaintext, func(text string) (string, error) {
 		index, err := c.IndexAll(ctx, []sql.NullString{{String: text, Valid: true}})
@@ -121,7 +127,13 @@ func (c *Column) decrypt(ctx context.Context, src any) (sql.NullString, error) {
 		stored = v
 	case []byte:
 		stored = string(v)
+	default:
+		return sql.NullString{}, ErrNotEncrypted
 	}
+	if c.readsAsPlaintext(stored) {
+		return sql.NullString{String: stored, Valid: true}, nil
+	}
+
 	ciphertext, err := decode(stored)
 	if err != nil {
 		return sql.NullString{}, err

@@ -3,6 +3,28 @@
 //
 // It prints one JSON object per row, in key order. It takes the server and credentials from the environment, as
 // sdk.Open does.
+//
+// # Serving
+//
+// With -serve, it is a long-running application in the conversion phase that -phase selects: search-plaintext,
+// search-index, accept-plaintext (strict=False in Python) or strict.
+//
+//	columnreader -serve -phase search-plaintext -dsn DSN -table users -column email -context user-pii -bound \
+//		-index-key email-index -index-column email_index
+//
+// It reads one JSON request per line until its input ends, and runs each as one statement:
+//
+//	{"op": "insert", "id": 7, "value": "ann@example.com", "others": {"is_staff": false}}
+//	{"op": "update", "id": 7, "value": "bob@example.com"}
+//	{"op": "search", "value": "bob@example.com"}
+//	{"op": "read", "id": 7}
+//	{"op": "deploy", "phase": "search-index"}
+//
+// Without "id", an insert lets the database choose the key, and a read returns all rows. "others" holds further columns
+// of an insert. Each response is one line, with the rows that were written or found, or with an error:
+//
+//	{"rows": [{"id": 7, "value": "bob@example.com"}]}
+//	{"error": "pq: duplicate key value violates unique constraint ..."}
 package main
 
 import (
@@ -29,11 +51,10 @@ import (
 type options struct {
 	column         sqlcolumn.Config
 	driver, dsn    string
-	indexColumn    string
 	row, boundTo   string
 	find, set      *string
 	insert, rewrap bool
-	count          bool
+	count, serve   bool
 	handle         string
 	pageRows       int
 }
@@ -54,7 +75,7 @@ func main() {
 		return nil
 	})
 	flag.StringVar(&o.column.IndexKey, "index-key", "", "name of the blind index's HMAC key")
-	flag.StringVar(&o.indexColumn, "index-column", "", "name of the blind index column")
+	flag.StringVar(&o.column.IndexColumn, "index-column", "", "name of the blind index column")
 	flag.Func("index-version", "version of the HMAC key (default 1)", func(s string) error {
 		version, err := strconv.ParseUint(s, 10, 32)
 		o.column.IndexVersion = uint32(version)
@@ -69,6 +90,11 @@ func main() {
 	flag.BoolVar(&o.count, "count", false, "print the number of rows by key version")
 	flag.StringVar(&o.handle, "handle", "db", "what -rewrap and -count work on: db, tx, begun (a connection in a transaction) or minimal")
 	flag.IntVar(&o.pageRows, "page-rows", 0, "rows that -rewrap reads at a time")
+	flag.BoolVar(&o.serve, "serve", false, "respond to requests on standard input")
+	flag.Func("phase", "search-plaintext, search-index, accept-plaintext or strict (the default)", func(s string) (err error) {
+		o.column.Phase, err = parsePhase(s)
+		return err
+	})
 	flag.Parse()
 
 	if o.driver == "mysql" {
@@ -97,6 +123,9 @@ func run(o *options) error {
 	}
 	defer func() { _ = db.Close() }() // no statement is in progress
 	switch {
+	case o.serve:
+		stop() // an interrupt must also end the wait for input
+		return (&service{app: app, db: db, cfg: o.column, column: column}).serve(context.WithoutCancel(ctx))
 	case o.rewrap || o.count:
 		return maintain(ctx, db, column, o)
 	case o.set != nil:
@@ -119,8 +148,8 @@ func write(ctx context.Context, tx *sql.Tx, column *sqlcolumn.Column, o *options
 			pq.QuoteIdentifier(o.column.Table), pq.QuoteIdentifier(o.column.Key), pq.QuoteIdentifier(o.column.Name)), args...)
 		return err
 	}
-	if o.indexColumn != "" {
-		set, args = set+", "+pq.QuoteIdentifier(o.indexColumn)+" = $3", append(args, column.Index(ctx, o.set))
+	if o.column.IndexColumn != "" {
+		set, args = set+", "+pq.QuoteIdentifier(o.column.IndexColumn)+" = $3", append(args, column.Index(ctx, o.set))
 	}
 	_, err := tx.ExecContext(ctx, fmt.Sprintf("UPDATE %s SET %s WHERE %s = $1",
 		pq.QuoteIdentifier(o.column.Table), set, pq.QuoteIdentifier(o.column.Key)), args...)
@@ -132,7 +161,8 @@ func read(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options)
 	var where string
 	var args []any
 	if o.find != nil {
-		where, args = "WHERE "+pq.QuoteIdentifier(o.indexColumn)+" = $1", []any{column.Index(ctx, o.find)}
+		searched, wanted := column.Search(ctx, o.find)
+		where, args = "WHERE "+searched+" = $1", []any{wanted}
 	}
 	rows, err := db.QueryContext(ctx, fmt.Sprintf("SELECT %s, %s FROM %s %s ORDER BY 1",
 		pq.QuoteIdentifier(o.column.Key), pq.QuoteIdentifier(o.column.Name), pq.QuoteIdentifier(o.column.Table),
