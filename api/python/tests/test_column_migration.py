@@ -196,7 +196,7 @@ def test_backfill(engine: Any) -> None:
 MODELS = """
 import sqlalchemy as sa
 from alembic import context
-from cryptoserve_appliance.fastapi import BlindIndex, Ciphertext, EncryptedString
+from cryptoserve_appliance.fastapi import BlindIndex, Ciphertext, EncryptedDate, EncryptedString
 
 metadata = sa.MetaData()
 sa.Table("t", metadata, sa.Column("id", sa.Integer, primary_key=True), {columns})
@@ -225,15 +225,17 @@ def test_alembic(engine: Any, postgres: str, tmp_path: Path) -> None:
     old = 'sa.Column("v", EncryptedString("user-pii", 1024, associated_data=b"x")), sa.Column("c", Ciphertext())'
     new = old.replace('1024, associated_data=b"x"', "strict=False, bound=True")
     new += ', sa.Column("i", BlindIndex("v", key="k", version=2), unique=True)'
+    new += ', sa.Column("d", EncryptedDate("user-pii", bound=True))'
     steps = [MODELS.format(columns=columns, url=url(postgres)) for columns in (old, new, new)]
     path = os.pathsep.join(map(os.path.abspath, sys.path))
     environment = {**os.environ, "PYTHONPATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
     subprocess.run([sys.executable, "-c", MIGRATE, *steps], cwd=tmp_path, env=environment, check=True)
     types = {column["name"]: str(column["type"]) for column in sa.inspect(engine).get_columns("t")}
-    assert types == {"id": "INTEGER", "v": "TEXT", "c": "TEXT", "i": "VARCHAR(128)"}
+    assert types == {"id": "INTEGER", "v": "TEXT", "c": "TEXT", "i": "VARCHAR(128)", "d": "TEXT"}
     scripts = [script.read_text() for script in (tmp_path / "migrations/versions").glob("*.py")]
     assert sorted("op." in script for script in scripts) == [False, True, True]
     assert any("EncryptedString('user-pii', bound=True, strict=False)" in script for script in scripts)
+    assert any("EncryptedDate('user-pii', bound=True)" in script for script in scripts)
     assert any("BlindIndex('v', key='k', version=2)" in script for script in scripts)
 
 
@@ -260,3 +262,5 @@ def test_documented_sizes(node: Node, signed_in: Path) -> None:
     overhead = measured["backup-data"][0] - 2 * (len("backup-data") - len("user-pii"))
     assert f"its H is {overhead:,}." in page
     assert documented == measured and len(measured) == 11
+    for name in ("user-pii", "health-records"):
+        assert re.search(rf"^\| `{name}` \| \S+ \| {3 * measured[name][1]:,} \|", page, re.MULTILINE)

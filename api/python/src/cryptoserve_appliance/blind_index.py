@@ -23,7 +23,7 @@ _EXTENDED = "_sets_blind_indexes"  # marks the copy of a statement that also set
 
 
 class BlindIndex(sql_guard.Protected):
-    """The type of the column that makes an EncryptedString searchable: ``Column(BlindIndex("email", key="index"))``.
+    """The type of the column that makes an encrypted one searchable: ``Column(BlindIndex("email", key="index"))``.
 
     ``column`` is the name of the encrypted column in the same table. ``key`` and ``version`` select an HMAC key
     version, which stays the same when the key is rotated. Declare indexes and unique constraints on this column.
@@ -53,18 +53,18 @@ class Digest(sqlalchemy.TypeDecorator):  # type: ignore[misc]
     impl = sqlalchemy.String
     cache_ok = True
 
-    def __init__(self, key: str, version: int, column_name: str) -> None:
-        self.key, self.version, self.column_name = key, version, column_name
+    def __init__(self, key: str, version: int, column_name: str, codec: column_values.Codec) -> None:
+        self.key, self.version, self.column_name, self.codec = key, version, column_name, codec
         self.job = column_values.index_job(key, version, column_name)
         super().__init__()
 
-    def process_bind_param(self, value: Optional[str], dialect: object) -> Optional[str]:
+    def process_bind_param(self, value: Any, dialect: object) -> Optional[str]:
         """Computes the index of one value."""
-        return column_values.convert(self.job, value)
+        return column_values.convert(self.job, value, self.codec)
 
     def _cached_bind_processor(self, dialect: Any) -> Any:
         if column_batches.can_defer(dialect):
-            return column_batches.deferring(self.job)
+            return column_batches.deferring(self.job, self.codec)
         return super()._cached_bind_processor(dialect)
 
 
@@ -103,6 +103,11 @@ def link(table: Any) -> None:
                 f"the column {source.name} cannot have the blind index {index.name}",
                 hint="an index needs a plain EncryptedString column that has no other index",
             )
+        if not source.type.codec.indexable:
+            raise EncryptedColumnError(
+                f"the JSON column {source.name} cannot have the blind index {index.name}",
+                hint="store the member that you search for in an encrypted column of its own",
+            )
         if any(
             c.default is not None or c.onupdate is not None or c.server_default is not None for c in (source, index)
         ):
@@ -110,7 +115,7 @@ def link(table: Any) -> None:
                 f"the column {source.name} and its blind index cannot have a default or onupdate value",
                 hint="set the value in the application",
             )
-        source.type.digest = Digest(index.type.key, index.type.version, source.type.column_name)
+        source.type.digest = Digest(index.type.key, index.type.version, source.type.column_name, source.type.codec)
         pairs[source.name] = source, index
     setattr(table, _PAIRS, list(pairs.values()))
 
@@ -195,17 +200,23 @@ def search(column: Any, op: Any, operand: Any, in_plaintext: bool) -> Any:
         return op(target, sqlalchemy.type_coerce(operand, kind).typed_expression)
     if many and isinstance(operand, (list, tuple, set, frozenset)):
         operand = list(operand)
-        if not all(value is None or isinstance(value, str) for value in operand):
-            return None
-    elif many or not isinstance(operand, str):
+        values = [value for value in operand if value is not None]
+    elif many:
         return None
+    else:
+        values = [operand]
+
+    if not all(isinstance(value, sql_guard.SCALARS) for value in values):
+        return None
+    for value in values:
+        column.type.codec.encode(value)  # raises where the comparison is written
     return op(target, sqlalchemy.bindparam(None, operand, type_=kind, expanding=many))
 
 
 def _reject_write(source: Any, index: Any) -> NoReturn:
     raise EncryptedColumnError(
         f"this statement would leave the blind index {index.name} out of step with the column {source.name}",
-        hint=f"set only {source.name}, to a Python string or None, in a top-level INSERT or UPDATE",
+        hint=f"set only {source.name}, to a Python value or None, in a top-level INSERT or UPDATE",
     )
 
 
@@ -273,10 +284,9 @@ def _extend_statement(statement: Any, source: Any, index: Any, rows: List[Dict[s
         for row in rows:
             row.pop(index.key, None)
     elif rows and source.key in rows[0]:
-        job = source.type.digest.job
+        defer = column_batches.deferring(source.type.digest.job, source.type.codec)
         for row in rows:
-            value = row.get(source.key)
-            row[index.key] = None if value is None else column_batches.Pending(job, value)
+            row[index.key] = defer(row.get(source.key))
     if statement._multi_values:
         if rows and any(name == source.key or name.startswith(f"{source.key}_m") for name in rows[0]):
             _reject_write(source, index)  # these parameters would override the values

@@ -10,6 +10,7 @@ Nothing here outlives the statement, flush or result that it belongs to, so each
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import weakref
 from collections import defaultdict, deque
@@ -20,11 +21,11 @@ from sqlalchemy import event, orm
 from sqlalchemy.engine import Engine, cursor
 
 from . import fields, labels
-from .column_values import Job, compute, failure
+from .column_values import Codec, EncryptedColumnError, Job, compute, failure
 from .errors import CryptoServeError
 from .sql_guard import Encrypted
 
-Prepared = Dict[Tuple[Job, str], List[fields.Result]]  # unused results by job and plaintext
+Prepared = Dict[Tuple[Job, str], List[fields.Result]]  # unused results by job and canonical text
 
 READ_AHEAD = 1000  # rows that are decrypted together when a result is read row by row
 _PREPARED = "encrypted_columns"  # the key of a Prepared in the attributes of a flush
@@ -40,11 +41,11 @@ class Pending:
         self.job, self.value, self.done = job, value, False
 
 
-def deferring(job: Job) -> Callable[[object], Optional[Pending]]:
+def deferring(job: Job, codec: Codec) -> Callable[[object], Optional[Pending]]:
     """Returns a bind processor that leaves its values to be converted together."""
 
     def process(value: object) -> Optional[Pending]:
-        return None if value is None else Pending(job, value)
+        return None if value is None else Pending(job, codec.encode(value))
 
     setattr(process, "defers", True)
     return process
@@ -52,23 +53,25 @@ def deferring(job: Job) -> Callable[[object], Optional[Pending]]:
 
 def _prepare(flush: Any) -> Prepared:
     """Converts all values that a flush is about to write, because the ORM may issue one statement per row."""
-    attributes: Dict[Any, List[Tuple[str, Job]]] = {}
+    attributes: Dict[Any, List[Tuple[str, Job, Codec]]] = {}
     wanted: Dict[Job, List[str]] = defaultdict(list)
     for state, (deleted, unchanged) in flush.states.items():
         if deleted or unchanged:
             continue
         if state.mapper not in attributes:
             attributes[state.mapper] = [
-                (attribute.key, job)
+                (attribute.key, job, column.type.codec)
                 for attribute in state.mapper.column_attrs
                 for column in attribute.columns
                 if isinstance(column.type, Encrypted)
                 for job in column.type.write_jobs()
             ]
-        for key, job in attributes[state.mapper]:
+        for key, job, codec in attributes[state.mapper]:
             value = state.dict.get(key)
-            if isinstance(value, str) and (state.key is None or state.attrs[key].history.added):
-                wanted[job].append(value)
+            if value is not None and (state.key is None or state.attrs[key].history.added):
+                with contextlib.suppress(EncryptedColumnError):  # an SQL expression, or its statement will reject it
+                    text = codec.encode(value)
+                    wanted[job].append(text)
     prepared: Prepared = defaultdict(list)
     for job, values in wanted.items():
         for value, result in zip(values, compute(job, values)):
@@ -98,7 +101,7 @@ def _resolve(rows: Sequence[Any]) -> None:
     for job, placeholders in jobs.items():
         todo = []
         for pending in placeholders:
-            ready = prepared.get((job, pending.value)) if prepared and isinstance(pending.value, str) else None
+            ready = prepared.get((job, pending.value)) if prepared else None
             if ready:
                 pending.value = ready.pop()
             else:
@@ -128,7 +131,7 @@ def _before_cursor_execute(_conn: Any, _cursor: Any, sql: str, parameters: Any, 
     if not hasattr(context, "_encrypted_columns_resolved"):
         try:
             _resolve(context.parameters)
-        except (CryptoServeError, TypeError) as cause:
+        except CryptoServeError as cause:
             raise failure(cause) from cause
         context._encrypted_columns_resolved = True
     return sql, type(parameters)(map(_substitute, parameters)) if many and not paged else _substitute(parameters)
@@ -145,14 +148,14 @@ def _end_flush(session: Any, _argument: Any) -> None:
         flush.attributes.pop(_PREPARED, None)
 
 
-def unpacking(read: Callable[[List[Any]], List[Any]]) -> Callable[[Any], Optional[str]]:
+def unpacking(read: Callable[[List[Any]], List[Any]]) -> Callable[[Any], Any]:
     """Returns a result processor for a column whose stored values ``read`` converts to plaintexts or errors."""
 
-    def process(value: Any) -> Optional[str]:
+    def process(value: Any) -> Any:
         result = value[0] if type(value) is tuple else read([value])[0]
         if isinstance(result, CryptoServeError):
             raise result
-        return result  # type: ignore[no-any-return]
+        return result
 
     setattr(process, "read", read)
     return process

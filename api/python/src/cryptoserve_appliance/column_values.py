@@ -213,11 +213,15 @@ def compute(job: Job, texts: List[Any]) -> List[fields.Result]:
     return results
 
 
-def convert(job: Job, text: object) -> Optional[str]:
-    """Runs a job on one text immediately. Any error is an EncryptedColumnError."""
+def convert(job: Job, value: object, codec: Codec = TEXT) -> Optional[str]:
+    """Runs a job on one value immediately. Any error is an EncryptedColumnError."""
+    if value is None:
+        return None
+
+    text = codec.encode(value)
     try:
-        return None if text is None else fields.only(compute(job, [text]))
-    except (CryptoServeError, TypeError) as cause:
+        return fields.only(compute(job, [text]))
+    except CryptoServeError as cause:
         raise failure(cause) from cause
 
 

@@ -121,13 +121,13 @@ class EncryptedString(ColumnOptions, Encrypted):
             return []
         return [self.value_job(), *([self.digest.job] if self.digest is not None else [])]
 
-    def process_bind_param(self, value: Optional[str], dialect: object) -> Optional[str]:
+    def process_bind_param(self, value: Any, dialect: object) -> Optional[str]:
         """Encrypts one value before it is written."""
-        return convert(self.value_job(), value)
+        return convert(self.value_job(), value, self.codec)
 
-    def process_result_value(self, value: Optional[str], dialect: object) -> Optional[str]:
+    def process_result_value(self, value: Optional[str], dialect: object) -> Any:
         """Decrypts one value after it is read."""
-        return None if value is None else fields.only(self.read([value]))
+        return None if value is None else fields.only(self.load([value]))
 
     # SQLAlchemy calls these two only for the type of a whole parameter or result column, not for an array element or
     # the inner type of a decorator.
@@ -135,13 +135,13 @@ class EncryptedString(ColumnOptions, Encrypted):
     def _cached_bind_processor(self, dialect: Any) -> Any:
         kind = self.dialect_impl(dialect)
         if isinstance(kind, EncryptedString) and kind.batches and column_batches.can_defer(dialect):
-            return column_batches.deferring(kind.value_job())
+            return column_batches.deferring(kind.value_job(), kind.codec)
         return super()._cached_bind_processor(dialect)
 
     def _cached_result_processor(self, dialect: Any, coltype: Any) -> Any:
         kind = self.dialect_impl(dialect)
         if isinstance(kind, EncryptedString) and kind.batches:
-            return column_batches.unpacking(kind.read)
+            return column_batches.unpacking(kind.load)
         return super()._cached_result_processor(dialect, coltype)
 
 
@@ -236,7 +236,8 @@ def _import_in_migrations(autogen_context: Any, *_: Any) -> None:
 
     def render_item(what: str, item: Any, context: Any) -> Any:
         rendered = custom(what, item, context) if custom else False
-        if rendered is False and what == "type" and type(item) in (EncryptedString, Ciphertext, BlindIndex):
+        is_sdk_type = isinstance(item, sql_guard.Protected) and type(item).__module__.startswith(f"{__package__}.")
+        if rendered is False and what == "type" and is_sdk_type:
             context.imports.add(f"from {__package__}.fastapi import {type(item).__name__}")
             return repr(item)
         return rendered

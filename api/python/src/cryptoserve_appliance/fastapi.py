@@ -114,6 +114,12 @@ else:
     from .column_rewrap import RewrapError as RewrapError
     from .column_rewrap import backfill as backfill
     from .column_rewrap import rewrap as rewrap
+    from .column_types import EncryptedDate as EncryptedDate
+    from .column_types import EncryptedDateTime as EncryptedDateTime
+    from .column_types import EncryptedDecimal as EncryptedDecimal
+    from .column_types import EncryptedFloat as EncryptedFloat
+    from .column_types import EncryptedInteger as EncryptedInteger
+    from .column_types import EncryptedJSON as EncryptedJSON
     from .columns import Ciphertext as Ciphertext
     from .columns import EncryptedString as EncryptedString
     from .columns import encrypted_attribute as encrypted_attribute

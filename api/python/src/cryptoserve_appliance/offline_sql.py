@@ -33,18 +33,24 @@ def _assignments(statement: Any) -> List[Tuple[Any, Any]]:
     return [(getattr(key, "key", key), value) for group in sql_guard.assignments_of(statement) for key, value in group]
 
 
+def _is_plaintext(value: Any) -> bool:
+    """Whether an assigned value is a Python value other than None and a ciphertext."""
+    literal = value.value if isinstance(value, elements.BindParameter) else value
+    is_sql = isinstance(literal, elements.ClauseElement) or hasattr(literal, "__clause_element__")
+    return not (literal is None or is_sql or fields.is_ciphertext(literal))
+
+
 def _check(statement: Any, dialect: Any, undo: contextlib.ExitStack) -> None:
     unmapped_tables.check(statement, [{}], dialect)
     for write in row_guard.writes_of(statement, [{}]):
         if not ScriptedWrite(write, dialect, undo).protect():
             _warn(f"a statement could leave values in {write.name} bound to the wrong row key")
     for key, value in _assignments(statement):
-        if isinstance(value, elements.BindParameter) and value.value and not fields.is_ciphertext(value.value):
+        if isinstance(value, elements.BindParameter) and value.value != "" and _is_plaintext(value):
             sql_guard.check_value(statement.table.c.get(key), value)  # a literal that would be stored as plaintext
     for clause in sql_guard.upserts_of(statement):
         for key, value in sql_guard.upsert_values(clause).items():
-            literal = value.value if isinstance(value, elements.BindParameter) else value
-            if isinstance(literal, str) and not fields.is_ciphertext(literal):
+            if _is_plaintext(value):
                 sql_guard.check_upsert_key(statement.table, key)
 
 

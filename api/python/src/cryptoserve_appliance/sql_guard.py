@@ -7,6 +7,8 @@ values, and anything it computes itself would be stored as plaintext. A column t
 
 from __future__ import annotations
 
+from datetime import date
+from decimal import Decimal
 from typing import Any, Callable, Dict, Iterable, Iterator, List, NoReturn, Optional, Set, Tuple
 
 import sqlalchemy
@@ -14,12 +16,14 @@ from sqlalchemy import event, exc
 from sqlalchemy.engine import Engine
 from sqlalchemy.sql import elements, expression, functions, operators, visitors
 
+from .column_values import TEXT
 from .column_values import EncryptedColumnError as EncryptedColumnError
 
 _NULL_TESTS = (operators.is_, operators.is_not, operators.is_distinct_from, operators.is_not_distinct_from)
 _SAFE_FUNCTIONS = ("count", "coalesce")
 _CHECKED = "_encrypted_columns_checked"
 
+SCALARS = (str, int, float, Decimal, date)  # the Python values that a blind index can search for
 CHECKS: List[Callable[[Any], None]] = []  # further checks, each called once with every compiled statement
 
 # column_values cannot name this base, because SQLAlchemy is optional. The wrapper's text would hold the plaintext.
@@ -46,6 +50,7 @@ class Encrypted(Protected):
 
     impl: Any = sqlalchemy.String
     cache_ok = True
+    codec = TEXT
 
     class Comparator(sqlalchemy.TypeDecorator.Comparator, sqlalchemy.String.Comparator):  # type: ignore[misc]
         """Rejects comparisons with Python values as soon as they are written.
@@ -54,7 +59,7 @@ class Encrypted(Protected):
         """
 
         def operate(self, op: Any, *other: Any, **kwargs: Any) -> Any:
-            if any(isinstance(operand, (str, bytes, int, float, list, tuple, set)) for operand in other):
+            if any(isinstance(operand, (*SCALARS, bytes, list, tuple, set, dict)) for operand in other):
                 _reject("a comparison or expression")
             return super().operate(op, *other, **kwargs)
 
@@ -166,9 +171,12 @@ def _resolve(select: Any, clauses: Any) -> List[Any]:
 
 
 def _forbid_as_plain(result: Any, *sources: Any) -> None:
-    """Rejects a result column that reads encrypted columns but has a plain type, so it would return ciphertext."""
-    if not encrypted_type(result):
+    """Rejects a result column that would return the ciphertext of its sources, or their values as another type."""
+    target = encrypted_type(result)
+    if target is None:
         _forbid("a result that is read as plaintext", *sources)
+    elif any(source and source.codec is not target.codec for source in map(encrypted_type, _operands(sources))):
+        _reject("a result that is read as another type")
 
 
 def _check_select(select: Any) -> None:
@@ -199,12 +207,13 @@ def check_value(column: Any, value: Any) -> None:
             if part is value:  # only a direct parameter takes the type of the column
                 continue
         source = encrypted_type(part)
+        is_copy = source is not None and (source.encoding(), source.codec) == (target.encoding(), target.codec)
         if isinstance(part, functions.coalesce):
             check_value(column, part.clauses)
-        elif isinstance(part, (elements.Case, elements.Cast)) or not source or source.encoding() != target.encoding():
+        elif isinstance(part, (elements.Case, elements.Cast)) or not is_copy:
             raise EncryptedColumnError(
                 f"the encrypted column {column.name} cannot be set to an SQL expression, which would not be encrypted",
-                hint="pass the value as a Python string",
+                hint="pass a Python value",
             )
 
 
@@ -275,6 +284,8 @@ def _check_element(element: Any) -> None:
             _forbid_as_plain(element, element.clauses)
     elif isinstance(element, elements.Cast):
         _forbid("CAST", element.clause)
+    elif isinstance(element, elements.Extract):
+        _forbid("EXTRACT", element.expr)
     elif isinstance(element, elements.Case):
         _forbid("a comparison", element.value)
         _forbid_as_plain(element, [result for _, result in element.whens], element.else_)
