@@ -1,5 +1,6 @@
 """Shared fixtures: development nodes, and a home directory for each test."""
 
+import importlib.util
 import json
 import os
 from pathlib import Path
@@ -16,6 +17,9 @@ PROGRAMS = Path(os.environ.get("CRYPTOSERVE_PROGRAMS", ROOT / "bin"))
 # These modules change no context, key or setting, so they share one node.
 SHARING = {
     "test_alembic_modes",
+    "test_django_fields",
+    "test_django_migrations",
+    "test_django_queries",
     "test_fields",
     "test_go_row_keys",
     "test_gunicorn",
@@ -30,6 +34,7 @@ SHARING = {
 }
 
 pytest_plugins = ["tests.postgres", "tests.databases", "tests.fake_node"]
+collect_ignore_glob = [] if importlib.util.find_spec("django") else ["test_django*.py", "django_site"]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

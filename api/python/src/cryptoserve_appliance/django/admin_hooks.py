@@ -1,0 +1,87 @@
+"""Keeps Django's admin from offering what an encrypted field cannot do."""
+
+from __future__ import annotations
+
+import functools
+from typing import Any, Iterator, List
+
+from django.apps import apps
+from django.core import checks
+from django.core.exceptions import FieldDoesNotExist
+from django.db.models import F, OrderBy
+
+from .hooks import around
+
+
+def field_at(model: Any, path: Any) -> Any:
+    """Returns the last field that an ordering or lookup names, as in "-owner__email__exact", or None."""
+    if isinstance(path, OrderBy):
+        path = path.expression
+    if isinstance(path, F):
+        path = path.name
+    if not isinstance(path, str):
+        return None
+
+    field = None
+    for name in path.lstrip("-^=@").split("__"):
+        try:
+            field = model._meta.get_field(name)
+        except FieldDoesNotExist:
+            break
+        model = field.related_model
+        if model is None:
+            break
+    return field
+
+
+@functools.lru_cache(maxsize=None)
+def install(encrypted: Any) -> None:
+    """Extends the admin, if the project uses it. ``encrypted`` is the base class of the encrypted fields."""
+    if not apps.is_installed("django.contrib.admin"):
+        return
+
+    from django.contrib import admin
+    from django.contrib.admin.checks import ModelAdminChecks
+    from django.contrib.admin.views.main import ChangeList
+
+    def is_sortable(model_admin: Any, column: Any) -> bool:
+        display = column if callable(column) else getattr(model_admin, column, getattr(model_admin.model, column, None))
+        path = getattr(getattr(display, "fget", display), "admin_order_field", column)
+        return not isinstance(field_at(model_admin.model, path), encrypted)
+
+    @around(admin.ModelAdmin, "get_sortable_by")
+    def get_sortable_by(original: Any, model_admin: Any, request: Any) -> List[Any]:
+        return [column for column in original(model_admin, request) if is_sortable(model_admin, column)]
+
+    @around(ChangeList, "get_ordering_field")
+    def get_ordering_field(original: Any, changelist: Any, column: Any) -> Any:
+        """Ignores an ordering in the URL, which may be a bookmark from before the field was encrypted."""
+        return original(changelist, column) if is_sortable(changelist.model_admin, column) else None
+
+    def problems(model_admin: Any) -> Iterator[Any]:
+        def encrypted_among(paths: Any) -> List[Any]:
+            found = [(path, field_at(model_admin.model, path)) for path in paths or ()]
+            return [(path, field) for path, field in found if isinstance(field, encrypted)]
+
+        for path, field in encrypted_among(model_admin.search_fields):
+            if not (path.endswith("__exact") and field.index_field and field.codec.name == "text"):
+                yield "search_fields", path, f'search only text with a BlindIndexField, as "{field.name}__exact"'
+
+        for path, field in encrypted_among(model_admin.list_filter):
+            if not (field.choices and field.index_field):
+                yield "list_filter", path, "filter only a field with choices and a BlindIndexField"
+
+        for option, paths in (("ordering", model_admin.ordering), ("date_hierarchy", [model_admin.date_hierarchy])):
+            for path, _ in encrypted_among(paths):
+                yield option, path, "use another field"
+
+    @around(ModelAdminChecks, "check")
+    def check(original: Any, checker: Any, model_admin: Any, **options: Any) -> List[Any]:
+        errors = list(original(checker, model_admin, **options))
+        if errors:  # the options may not have the types that problems expects
+            return errors
+
+        for option, path, hint in problems(model_admin):
+            problem = f"{option} has {path!r}, which needs the plaintext of an encrypted field"
+            errors.append(checks.Error(problem, hint=hint, obj=type(model_admin), id="cryptoserve.E009"))
+        return errors

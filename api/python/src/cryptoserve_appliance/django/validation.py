@@ -1,0 +1,39 @@
+"""Validates a unique constraint on a blind index against the encrypted field, whose value a form has."""
+
+from __future__ import annotations
+
+import copy
+from typing import Any, Iterable, Optional, Set, Tuple
+
+from django.db.models import Model, UniqueConstraint
+
+from .base import BlindIndexField
+from .hooks import around
+
+
+def _by_source(model: Any, names: Iterable[str]) -> Tuple[str, ...]:
+    """Replaces the name of each blind index by that of its encrypted field."""
+    sources = {field.name: field.source for field in model._meta.fields if isinstance(field, BlindIndexField)}
+    return tuple(sources.get(name, name) for name in names)
+
+
+@around(Model, "_get_unique_checks")
+def _get_unique_checks(original: Any, row: Any, exclude: Optional[Set[str]] = None, **options: Any) -> Any:
+    indexes = [field for field in row._meta.fields if isinstance(field, BlindIndexField)]
+    if not indexes:
+        return original(row, exclude, **options)
+
+    excluded = set(exclude or ()) - {index.name for index in indexes}
+    excluded |= {index.name for index in indexes if index.source in excluded}
+
+    unique_checks, date_checks = original(row, excluded, **options)
+    return list(dict.fromkeys((model, _by_source(model, names)) for model, names in unique_checks)), date_checks
+
+
+@around(UniqueConstraint, "validate")
+def _validate(original: Any, constraint: Any, model: Any, *args: Any, **kwargs: Any) -> Any:
+    names = _by_source(model, constraint.fields)
+    if names != tuple(constraint.fields):
+        constraint = copy.copy(constraint)
+        constraint.fields = names
+    return original(constraint, model, *args, **kwargs)
