@@ -19,17 +19,21 @@ func (c *Column) EncryptAll(ctx context.Context, plaintexts []sql.NullString) ([
 		return c.keepAll(plaintexts)
 	}
 
-	stored, err := c.convert(plaintexts, conversion{
+	stored, err := c.convert(plaintexts, c.encryption(ctx))
+	if err == nil {
+		err = c.track(ctx, stored...)
+	}
+	return allOrNone(stored, err)
+}
+
+func (c *Column) encryption(ctx context.Context) conversion {
+	return conversion{
 		input: func(i int, text string) (sdk.Item, error) {
 			return sdk.Item{Data: []byte(text), AssociatedData: c.associatedData(i)}, checkText(text)
 		},
 		send:   func(items []sdk.Item) ([]sdk.Result, error) { return c.app.EncryptBatch(ctx, c.cfg.Context, items) },
 		output: func(ciphertext []byte) (string, error) { return encode(ciphertext), nil },
-	})
-	if err == nil {
-		err = c.track(ctx, stored...)
 	}
-	return allOrNone(stored, err)
 }
 
 // IndexAll returns the blind index values for the plaintexts, in order. NULL stays NULL. If any value fails, IndexAll
@@ -38,7 +42,11 @@ func (c *Column) IndexAll(ctx context.Context, plaintexts []sql.NullString) ([]s
 	if c.cfg.IndexKey == "" {
 		return nil, c.wrap(errors.New("the column has no blind index; set Config.IndexKey"))
 	}
-	return allOrNone(c.convert(plaintexts, conversion{
+	return allOrNone(c.convert(plaintexts, c.indexing(ctx)))
+}
+
+func (c *Column) indexing(ctx context.Context) conversion {
+	return conversion{
 		input: func(_ int, text string) (sdk.Item, error) {
 			return sdk.Item{Data: []byte(c.label + "\x00" + text)}, checkText(text)
 		},
@@ -50,7 +58,7 @@ func (c *Column) IndexAll(ctx context.Context, plaintexts []sql.NullString) ([]s
 			return c.app.MACBatch(ctx, c.cfg.IndexKey, c.cfg.IndexVersion, messages)
 		},
 		output: func(mac []byte) (string, error) { return hex.EncodeToString(mac), nil },
-	}))
+	}
 }
 
 // DecryptAll returns the plaintexts of stored values, in order. NULL stays NULL.
@@ -94,8 +102,23 @@ type conversion struct {
 
 // convert applies a conversion to the values that are not NULL.
 func (c *Column) convert(values []sql.NullString, how conversion) ([]sql.NullString, error) {
-	converted := make([]sql.NullString, len(values))
-	failures := make([]error, len(values))
+	converted, failures, err := convertEach(values, how)
+	if err != nil {
+		return nil, c.wrap(err)
+	}
+
+	for i, err := range failures {
+		if err != nil {
+			failures[i] = &Error{Column: c.name, Index: i, Err: err}
+		}
+	}
+	return converted, errors.Join(failures...)
+}
+
+// convertEach is like convert, but returns the failure of each value, or nil.
+func convertEach(values []sql.NullString, how conversion) (converted []sql.NullString, failures []error, err error) {
+	converted = make([]sql.NullString, len(values))
+	failures = make([]error, len(values))
 	items, positions := make([]sdk.Item, 0, len(values)), make([]int, 0, len(values))
 	for i, value := range values {
 		if !value.Valid {
@@ -113,7 +136,7 @@ func (c *Column) convert(values []sql.NullString, how conversion) ([]sql.NullStr
 	}
 	results, err := how.send(items)
 	if err != nil {
-		return nil, c.wrap(err)
+		return nil, nil, err
 	}
 	for n, i := range positions {
 		if failures[i] = results[n].Err; failures[i] == nil {
@@ -121,12 +144,7 @@ func (c *Column) convert(values []sql.NullString, how conversion) ([]sql.NullStr
 			converted[i].Valid = failures[i] == nil
 		}
 	}
-	for i, err := range failures {
-		if err != nil {
-			failures[i] = &Error{Column: c.name, Index: i, Err: err}
-		}
-	}
-	return converted, errors.Join(failures...)
+	return converted, failures, nil
 }
 
 // allOrNone discards partial results, so that a caller that misses the error cannot store NULL in place of a value.

@@ -31,7 +31,7 @@ var (
 	ErrNotText = errors.New("the plaintext is not valid UTF-8; encode binary data as text first")
 	// ErrUnreadable means that Transact did not find a value in a row from which it can be decrypted.
 	ErrUnreadable = errors.New("the value cannot be read back, so the transaction was rolled back")
-	// ErrLocked means that Rewrap skipped a row that another transaction kept locked.
+	// ErrLocked means that Rewrap or Backfill skipped a row that another transaction kept locked.
 	ErrLocked = errors.New("the row stayed locked; resume after Progress.Last")
 )
 
@@ -39,7 +39,7 @@ var (
 type Error struct {
 	Column string // TABLE.COLUMN
 	Index  int    // position among the values of a bulk call, or -1
-	Key    any    // the row's key in an error from Rewrap or Transact, or nil
+	Key    any    // the row's key in an error from Rewrap, Backfill or Transact, or nil
 	Err    error
 }
 
@@ -79,7 +79,7 @@ type Config struct {
 	// Key names the indexed column that holds the row key. With BindRow, a write requires it and must run inside
 	// Transact, which checks the row. A program that only reads can leave it empty.
 	Key string
-	// Schema qualifies the table name in the statements of Transact and Rewrap, if it is set.
+	// Schema qualifies the table name in the statements of Transact, Rewrap and Backfill, if it is set.
 	Schema string
 	// Dialect selects the syntax of those statements. The default suits PostgreSQL and SQLite.
 	Dialect Dialect

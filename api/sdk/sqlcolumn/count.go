@@ -77,7 +77,7 @@ func (c *Column) countTable(ctx context.Context, db DB, opts RewrapOptions) (*ta
 		if err := t.checkNoTransaction(ctx); err != nil {
 			return nil, err
 		}
-		return t.countVersions(ctx, "")
+		return t.countVersions(ctx)
 	}
 
 	// The session's level may be READ UNCOMMITTED. MySQL refuses to set the level if a transaction is open.
@@ -87,7 +87,7 @@ func (c *Column) countTable(ctx context.Context, db DB, opts RewrapOptions) (*ta
 	}
 	defer func() { _ = tx.Rollback() }() // it wrote nothing
 	t.db = tx
-	return t.countVersions(ctx, "")
+	return t.countVersions(ctx)
 }
 
 // checkNoTransaction fails if a connection to SQLite or PostgreSQL has an open transaction, and leaves that intact.
@@ -120,16 +120,16 @@ type tally struct {
 	expectsVersion bool
 }
 
-// countVersions counts the values in one statement. The further condition may be empty.
-func (t *table) countVersions(ctx context.Context, condition string, args ...any) (*tally, error) {
+// countVersions counts the values in one statement.
+func (t *table) countVersions(ctx context.Context) (*tally, error) {
 	found := &tally{rows: map[string]int{}}
 	add := func(stored string) {
 		found.rows[versionOf(stored)]++
 		found.expectsVersion = found.expectsVersion || namesVersionOf(t.cfg.Context, stored)
 	}
 
-	query := fmt.Sprintf("SELECT %s FROM %s WHERE %[1]s IS NOT NULL", t.value, t.name) + condition + t.unlimited()
-	if err := forEachText(ctx, t.db, add, query, args...); err != nil {
+	query := fmt.Sprintf("SELECT %s FROM %s WHERE %[1]s IS NOT NULL", t.value, t.name) + t.unlimited()
+	if err := forEachText(ctx, t.db, add, query); err != nil {
 		return nil, fmt.Errorf("read rows: %w", err)
 	}
 

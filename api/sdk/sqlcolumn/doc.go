@@ -13,6 +13,11 @@
 // A read never uses a cached message key, so a revocation stops the next one.
 // NULL is stored as NULL, so the database can see which rows have a value.
 //
+// # Conversion
+//
+// To encrypt a plaintext column while it is in use, deploy each Phase in turn, and run Backfill in SearchPlaintext and
+// in AcceptPlaintext. Write both Value and Index in every phase, and search with Search.
+//
 // # Row binding
 //
 // With Config.BindRow, a value can be decrypted only with its row's key. A database can round or respell that key, so

@@ -128,7 +128,7 @@ func (p *pager) readCheckedPage(ctx context.Context, after any) ([]*storedRow, e
 		}
 
 		last := page[len(page)-1].handle
-		_, err = queryText(ctx, p.db, p.selectValue(), last)
+		_, err = p.readRow(ctx, p.db, last, "")
 		switch {
 		case err == nil:
 			return page, nil
@@ -142,25 +142,26 @@ func (p *pager) readCheckedPage(ctx context.Context, after any) ([]*storedRow, e
 }
 
 func (p *pager) readPage(ctx context.Context, after any) ([]*storedRow, error) {
-	columns := p.key + ", " + p.value
+	columns := p.key + ", " + p.cellColumns()
 	if p.engine == sqliteEngine {
 		// An expression has no declared type. SQLite drivers parse the text in a date column, and send the time back in
 		// another format, which selects no row.
 		columns += fmt.Sprintf(", COALESCE(%s, %[1]s)", p.key)
 	}
 	condition, args := p.following(after)
-	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s IS NOT NULL%s ORDER BY %s LIMIT %d",
-		columns, p.name, p.value, condition, p.key, p.size)
+	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s%s ORDER BY %s LIMIT %d",
+		columns, p.name, p.present(), condition, p.key, p.size)
 
 	var page []*storedRow
 	err := forEachRow(ctx, p.db, func(rows *sql.Rows) (err error) {
 		row := new(storedRow)
 		page = append(page, row)
+		targets := append([]any{&row.key}, p.cellTargets(&row.stored)...)
 		if p.engine == sqliteEngine {
-			return rows.Scan(&row.key, &row.stored, &row.handle)
+			return rows.Scan(append(targets, &row.handle)...)
 		}
 
-		err = rows.Scan(&row.key, &row.stored)
+		err = rows.Scan(targets...)
 		row.handle = row.key
 		return err
 	}, query, args...)
@@ -182,30 +183,53 @@ func (t *table) following(after any) (condition string, args []any) {
 	return " AND " + t.key + " > " + t.cfg.Dialect.parameter(1), []any{after}
 }
 
-// selectValue returns the statement that selects a row's value by its key.
-func (t *table) selectValue() string {
-	return fmt.Sprintf("SELECT %s FROM %s WHERE %s = %s", t.value, t.name, t.key, t.cfg.Dialect.parameter(1))
+// readRow returns a row's cells, or sql.ErrNoRows. The lock clause may be empty.
+func (t *table) readRow(ctx context.Context, db DB, handle any, lockClause string) (found cells, err error) {
+	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s = %s", t.cellColumns(), t.name, t.key, t.cfg.Dialect.parameter(1))
+	err = queryRow(ctx, db, t.cellTargets(&found), query+lockClause, handle)
+	return found, err
 }
 
-// checkComplete scans the rows after a key without paging, and fails unless they all have one of the given key versions.
-// It catches what the checks of the key cannot foresee, such as a row whose key changed during the run.
-func (p *pager) checkComplete(ctx context.Context, after any, versions map[string]bool) error {
-	condition, args := p.following(after)
-	found, err := p.countVersions(ctx, condition, args...)
+// scan streams the rows after a key in one statement. It does not page, and so sees the rows that paging misses.
+func (t *table) scan(ctx context.Context, after any, visit func(*storedRow)) error {
+	condition, args := t.following(after)
+	query := fmt.Sprintf("SELECT %s, %s FROM %s WHERE %s", t.key, t.cellColumns(), t.name, t.present()) + condition + t.unlimited()
+
+	err := forEachRow(ctx, t.db, func(rows *sql.Rows) error {
+		row := new(storedRow)
+		if err := rows.Scan(append([]any{&row.key}, t.cellTargets(&row.stored)...)...); err != nil {
+			return err
+		}
+		visit(row)
+		return nil
+	}, query, args...)
 	if err != nil {
-		return err
+		return fmt.Errorf("read rows: %w", err)
 	}
 
-	missed := 0
-	for version, rows := range found.rows {
-		if !versions[version] {
-			missed += rows
-		}
+	// A policy may have been added since the table was opened.
+	return t.checkVisible(ctx)
+}
+
+// present returns the condition that selects the rows with a value or an index.
+func (t *table) present() string {
+	if t.index == "" {
+		return t.value + " IS NOT NULL"
 	}
-	if missed > 0 {
-		return fmt.Errorf("%d rows were not rewrapped, because they changed during the run or paging by the key %s "+
-			"missed them; run Rewrap again from the start, and if this repeats, set RewrapOptions.Key to a unique "+
-			"integer column", missed, p.cfg.Key)
+	return fmt.Sprintf("(%s IS NOT NULL OR %s IS NOT NULL)", t.value, t.index)
+}
+
+// cellColumns returns the select list that cellTargets scans.
+func (t *table) cellColumns() string {
+	if t.index == "" {
+		return t.value
 	}
-	return nil
+	return t.value + ", " + t.index
+}
+
+func (t *table) cellTargets(into *cells) []any {
+	if t.index == "" {
+		return []any{&into.value}
+	}
+	return []any{&into.value, &into.index}
 }

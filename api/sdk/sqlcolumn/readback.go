@@ -131,13 +131,6 @@ func (w *columnWrites) findDiscarded(ctx context.Context, tx *sql.Tx, batch []st
 	return w.findDiscarded(ctx, tx, batch[len(batch)/2:])
 }
 
-// isDataException reports whether PostgreSQL rejected a value (SQLSTATE class 22). SQLite and MySQL accept any key in a
-// comparison.
-func isDataException(err error) bool {
-	var coded interface{ SQLState() string }
-	return errors.As(err, &coded) && strings.HasPrefix(coded.SQLState(), "22")
-}
-
 // find reads the rows that have the keys of a batch, and marks the writes whose values they hold.
 func (w *columnWrites) find(ctx context.Context, tx *sql.Tx, batch []string, asBytes bool) error {
 	c := w.column

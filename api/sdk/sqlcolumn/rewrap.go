@@ -4,16 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
-	"errors"
 	"fmt"
-
-	"cryptoserve/api/sdk"
-)
-
-const (
-	defaultPageRows = 1000
-	// maxReportedRows limits the number of row errors that Rewrap returns.
-	maxReportedRows = 100
 )
 
 // DB is the part of *sql.DB and *sql.Conn that Rewrap needs. Rewrap also uses their BeginTx method if it is there.
@@ -39,33 +30,6 @@ type RewrapOptions struct {
 	Progress func(Progress)
 }
 
-// Progress counts the rows that Rewrap has processed. Rows whose value is NULL are not counted.
-type Progress struct {
-	Rewrapped int // updated
-	Current   int // already encrypted with the active key version and algorithm
-	Changed   int // updated or deleted by someone else after Rewrap read them, and left alone
-	Failed    int // could not be rewrapped, and left alone
-	// Last is the key of the last processed row, as the driver returned it. A date in SQLite is its stored text.
-	// It never passes a locked row.
-	Last any
-	// Locked counts the rows that were skipped because another transaction kept them locked.
-	Locked int
-
-	// Cluster is the ID of the cluster whose keys were used, and Tenant is the name of the tenant in it. Each is
-	// "unknown" if the node did not report it.
-	Cluster, Tenant string
-}
-
-// storedRow is a row that Rewrap has read.
-type storedRow struct {
-	key     any // as a reader sees it
-	handle  any // the key in the form that selects the row
-	stored  string
-	old     []byte // the ciphertext in stored
-	result  sdk.Result
-	outcome outcome
-}
-
 // Rewrap re-encrypts the column's values under the context's active key version, in key order, while the table is in
 // use. The plaintexts do not leave the node, and the blind index does not change.
 //
@@ -80,12 +44,11 @@ type storedRow struct {
 // decrypts none of a sample of the ciphertexts. Afterward it scans the rows again, and fails if it has missed one.
 // It returns ErrRotated if the context's key was rotated during the run.
 //
-// A bad value or a row that stays locked does not stop the run. The returned error then joins an *Error for each of the
-// first 100 such rows. A failed request or database statement stops the run. So does a column that does not keep a value
-// as it was written; that write is undone.
+// A bad value, a violated constraint or a row that stays locked does not stop the run. The returned error then joins an
+// *Error for each of the first 100 such rows. Any other failed request or statement stops the run. So does a column that
+// does not keep a value as it was written; that write is undone.
 func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progress, error) {
-	progress := Progress{Last: opts.After}
-	progress.Cluster, progress.Tenant = c.identity(ctx)
+	progress := c.startProgress(ctx, opts)
 
 	detail, err := awaitMessageKeys(ctx, c.app.Client(), c.cfg.Context)
 	if err != nil {
@@ -96,103 +59,68 @@ func (c *Column) Rewrap(ctx context.Context, db DB, opts RewrapOptions) (Progres
 	if err != nil {
 		return progress, c.wrap(err)
 	}
-	pages, err := newPager(ctx, t, opts.PageRows)
-	if err != nil {
-		return progress, c.wrap(err)
-	}
-	writer, err := c.newRowWriter(ctx, t)
-	if err != nil {
-		return progress, c.wrap(err)
-	}
+	return c.walk(ctx, t, &rewrap{Column: c, activeKey: detail.KeyID, versions: map[string]bool{}}, opts, progress)
+}
 
-	var failures []error
-	firstPage := true
-	versions := map[string]bool{} // that the node has encrypted with
-	err = pages.forEachPage(ctx, opts.After, func(page []*storedRow) error {
-		if err := c.rewrapPage(ctx, page); err != nil {
-			return err
-		}
+// rewrap is the rewrite of one call of Rewrap.
+type rewrap struct {
+	*Column
 
-		if firstPage {
-			if err := c.checkCredential(ctx, t, page); err != nil {
-				return err
-			}
-			firstPage = false
-		}
+	activeKey string          // at the start
+	versions  map[string]bool // that the node has encrypted with
+}
 
-		err := writer.writePage(ctx, page)
-		for _, row := range page {
-			if row.outcome == unprocessed {
-				break
-			}
-			if row.result.Err == nil {
-				versions[protectionOf(row.result.Data).KeyID] = true
-			}
-			if cause := progress.count(row); cause != nil && len(failures) < maxReportedRows {
-				failures = append(failures, &Error{Column: c.name, Index: -1, Key: row.key, Err: cause})
-			}
-		}
-
-		if err == nil && opts.Progress != nil {
-			opts.Progress(progress)
-		}
+func (r *rewrap) convert(ctx context.Context, page []*storedRow) error {
+	if err := r.rewrapPage(ctx, page); err != nil {
 		return err
-	})
-
-	if err == nil {
-		err = checkNotRotated(ctx, c.app.Client(), c.cfg.Context, detail.KeyID)
 	}
 
-	seemsComplete := err == nil && len(failures) == 0 && len(versions) > 0
-	if seemsComplete {
-		err = pages.checkComplete(ctx, opts.After, versions)
+	for _, row := range page {
+		row.wanted, row.failure = row.stored, row.result.Err
+		if row.failure != nil {
+			continue
+		}
+
+		active := protectionOf(row.result.Data)
+		r.versions[active.KeyID] = true
+		if protectionOf(row.old) != active {
+			row.wanted.value = notNull(encode(row.result.Data))
+		}
 	}
-	return progress, errors.Join(append([]error{c.wrap(err)}, failures...)...)
+	return nil
 }
 
 // rewrapPage sets the result of each row.
 func (c *Column) rewrapPage(ctx context.Context, page []*storedRow) error {
-	var items []sdk.Item
-	var sent []*storedRow
-	for _, row := range page {
-		if row.old, row.result.Err = decode(row.stored); row.result.Err == nil {
-			associated := c.forScannedKey(row.key).associatedData(0)
-			items = append(items, sdk.Item{Data: row.old, AssociatedData: associated})
-			sent = append(sent, row)
-		}
-	}
-	others := func(n int) [][]byte { return c.scannedKeyBindings(sent[n].key) }
-	results, err := sendWithFallback(items, others, func(batch []sdk.Item) ([]sdk.Result, error) {
-		return c.app.RewrapBatch(ctx, c.cfg.Context, batch)
-	})
-	for i, row := range sent {
-		row.result = results[i]
-		row.result.Err = c.forScannedKey(row.key).withKeyHint(0, row.result.Err)
-	}
+	return c.sendCiphertexts(ctx, page, c.app.RewrapBatch, c.scannedKeyBindings)
+}
+
+func (r *rewrap) checkStart(ctx context.Context, writer *rowWriter, firstPage []*storedRow) error {
+	_, err := r.checkCredential(ctx, writer.table, firstPage, r.rewrapPage)
 	return err
 }
 
-// count adds a processed row, and returns the reason if it still needs a rewrap.
-func (p *Progress) count(row *storedRow) (cause error) {
-	switch row.outcome {
-	case rewrapped:
-		p.Rewrapped++
-	case current:
-		p.Current++
-	case changed:
-		p.Changed++
-	case locked:
-		p.Locked++
-		cause = ErrLocked
-	default:
-		p.Failed++
-		cause = row.result.Err
+// checkEnd catches what the checks of the key cannot foresee, such as a row whose key changed during the run.
+func (r *rewrap) checkEnd(ctx context.Context, t *table, after any, leftOut bool) error {
+	if err := checkNotRotated(ctx, r.app.Client(), r.cfg.Context, r.activeKey); err != nil {
+		return err
+	}
+	if leftOut || len(r.versions) == 0 {
+		return nil
 	}
 
-	if p.Locked == 0 {
-		p.Last = row.handle
+	missed := 0
+	err := t.scan(ctx, after, func(row *storedRow) {
+		if !r.versions[versionOf(row.stored.value.String)] {
+			missed++
+		}
+	})
+	if err != nil || missed == 0 {
+		return err
 	}
-	return cause
+	return fmt.Errorf("%d rows were not rewrapped, because they changed during the run or paging by the key %s "+
+		"missed them; run Rewrap again from the start, and if this repeats, set RewrapOptions.Key to a unique "+
+		"integer column", missed, t.cfg.Key)
 }
 
 // protection is what a ciphertext's header says about its encryption.

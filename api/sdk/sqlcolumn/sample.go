@@ -3,7 +3,6 @@ package sqlcolumn
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"fmt"
 	"maps"
 	"slices"
@@ -42,64 +41,63 @@ func (s *sample) add(row *storedRow) {
 	}
 }
 
-// sampleCiphertexts returns ciphertexts from all over the table, for each key version that they name.
-func (t *table) sampleCiphertexts(ctx context.Context) ([]*storedRow, error) {
+// sampleRows returns rows from all over the table, for each group that groupOf names. It omits the rows without one.
+func (t *table) sampleRows(ctx context.Context, groupOf func(cells) (string, bool)) ([]*storedRow, error) {
 	samples := map[string]*sample{}
-	query := fmt.Sprintf("SELECT %s, %s FROM %s WHERE %[2]s IS NOT NULL", t.key, t.value, t.name) + t.unlimited()
-
-	err := forEachRow(ctx, t.db, func(rows *sql.Rows) error {
-		row := new(storedRow)
-		if err := rows.Scan(&row.key, &row.stored); err != nil {
-			return err
+	err := t.scan(ctx, nil, func(row *storedRow) {
+		group, ok := groupOf(row.stored)
+		if !ok {
+			return
 		}
 
-		if ciphertext, err := decode(row.stored); err == nil {
-			version := protectionOf(ciphertext).KeyID
-			if samples[version] == nil && len(samples) >= sampleVersions {
-				version = ""
-			}
-			if samples[version] == nil {
-				samples[version] = new(sample)
-			}
-			samples[version].add(row)
+		if samples[group] == nil && len(samples) >= sampleVersions {
+			group = ""
 		}
-		return nil
-	}, query)
+		if samples[group] == nil {
+			samples[group] = new(sample)
+		}
+		samples[group].add(row)
+	})
 	if err != nil {
-		return nil, fmt.Errorf("read rows: %w", err)
+		return nil, err
 	}
 
 	var rows []*storedRow
-	for _, version := range slices.Sorted(maps.Keys(samples)) {
-		rows = append(rows, samples[version].rows...)
-		if last := samples[version].last; last != nil {
+	for _, group := range slices.Sorted(maps.Keys(samples)) {
+		rows = append(rows, samples[group].rows...)
+		if last := samples[group].last; last != nil {
 			rows = append(rows, last)
 		}
 	}
 	return rows, nil
 }
 
-// checkCredential fails if the table holds ciphertexts and the application can rewrap none of a sample. It reads the
-// sample only if no row of the first page, which already has its results, was rewrapped.
-func (c *Column) checkCredential(ctx context.Context, t *table, firstPage []*storedRow) error {
+// checkCredential fails if the table holds ciphertexts and "send" succeeds for none of a sample. It reads the sample only
+// if no row of the first page, which already has its results, succeeded. Without ciphertexts, it verifies nothing.
+func (c *Column) checkCredential(
+	ctx context.Context, t *table, firstPage []*storedRow, send func(context.Context, []*storedRow) error,
+) (verified bool, err error) {
 	readable := func(row *storedRow) bool { return row.result.Err == nil }
 	if slices.ContainsFunc(firstPage, readable) {
-		return nil
+		return true, nil
 	}
 
-	rows, err := t.sampleCiphertexts(ctx)
+	rows, err := t.sampleRows(ctx, func(stored cells) (string, bool) {
+		ciphertext, err := decode(stored.value.String)
+		return protectionOf(ciphertext).KeyID, err == nil
+	})
 	if err != nil || len(rows) == 0 {
-		return err
+		return false, err
 	}
-	if err := c.rewrapPage(ctx, rows); err != nil {
-		return err
+	if err := send(ctx, rows); err != nil {
+		return false, err
 	}
 	if slices.ContainsFunc(rows, readable) {
-		return nil
+		return true, nil
 	}
 
 	cluster, tenant := c.identity(ctx)
-	return fmt.Errorf("none of %d sampled ciphertexts can be decrypted in cluster %s, tenant %s, so nothing was written; "+
+	return false, fmt.Errorf("none of %d sampled ciphertexts can be decrypted in cluster %s, tenant %s, so nothing was written; "+
 		"use the application's own credential and Config: %w",
 		len(rows), cluster, tenant, rows[0].result.Err)
 }

@@ -62,6 +62,10 @@ type table struct {
 	engine engine
 
 	name, key, value string // quoted
+
+	// Only Backfill sets the following.
+	index          string // the quoted column of the blind index, if there is one
+	holdsPlaintext bool
 }
 
 // openTable identifies the database and checks the table. It changes no setting, and runs no statement that aborts a
@@ -168,6 +172,27 @@ func (t *table) unlimited() string {
 		return " LIMIT 9223372036854775807"
 	}
 	return ""
+}
+
+// queryRow scans the first row of a result, or returns sql.ErrNoRows.
+func queryRow(ctx context.Context, db DB, targets []any, query string, args ...any) error {
+	rows, err := db.QueryContext(ctx, query, args...)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = rows.Close() }() // rows.Err reports failures
+
+	if !rows.Next() {
+		return cmp.Or(rows.Err(), sql.ErrNoRows)
+	}
+	return rows.Scan(targets...)
+}
+
+// queryText returns the first value of a result, "" for NULL, or sql.ErrNoRows.
+func queryText(ctx context.Context, db DB, query string, args ...any) (string, error) {
+	var text sql.NullString
+	err := queryRow(ctx, db, []any{&text}, query, args...)
+	return text.String, err
 }
 
 // forEachRow streams the result of a query.

@@ -1,5 +1,5 @@
-// Command columnreader reads, searches, writes or rewraps an encrypted column of a PostgreSQL or SQLite table with
-// package sqlcolumn. The tests of the Python SDK run it to check that both SDKs store the same values.
+// Command columnreader reads, searches, writes, backfills or rewraps an encrypted column of a PostgreSQL or SQLite table
+// with package sqlcolumn. The tests of the Python SDK run it to check that both SDKs store the same values.
 //
 // It prints one JSON object per row, in key order. It takes the server and credentials from the environment, as
 // sdk.Open does.
@@ -55,6 +55,8 @@ type options struct {
 	find, set      *string
 	insert, rewrap bool
 	count, serve   bool
+	backfill       bool
+	decrypt, pause bool
 	handle         string
 	pageRows       int
 }
@@ -68,6 +70,7 @@ func main() {
 	flag.StringVar(&o.column.Context, "context", "", "encryption context")
 	flag.StringVar(&o.column.Key, "id", "id", "name of the primary key column")
 	flag.BoolVar(&o.column.Bind, "bound", false, "values are bound to their table and column")
+	flag.BoolVar(&o.column.Migrating, "migrating", false, "read both bound and unbound values")
 	flag.BoolVar(&o.column.BindRow, "row-bound", false, "values are bound to their row's primary key")
 	flag.BoolVar(&o.column.NormalizedKeys, "normalized-keys", false, "the primary key is a number, date or padded text")
 	flag.Func("associated-data", "values are bound to this text", func(s string) error {
@@ -90,6 +93,9 @@ func main() {
 	flag.BoolVar(&o.count, "count", false, "print the number of rows by key version")
 	flag.StringVar(&o.handle, "handle", "db", "what -rewrap and -count work on: db, tx, begun (a connection in a transaction) or minimal")
 	flag.IntVar(&o.pageRows, "page-rows", 0, "rows that -rewrap reads at a time")
+	flag.BoolVar(&o.backfill, "backfill", false, "backfill the column and print the totals")
+	flag.BoolVar(&o.decrypt, "decrypt", false, "make -backfill store plaintext")
+	flag.BoolVar(&o.pause, "pause", false, "before each transaction of -backfill, print a line and wait for one, or for the input's end")
 	flag.BoolVar(&o.serve, "serve", false, "respond to requests on standard input")
 	flag.Func("phase", "search-plaintext, search-index, accept-plaintext or strict (the default)", func(s string) (err error) {
 		o.column.Phase, err = parsePhase(s)
@@ -126,7 +132,7 @@ func run(o *options) error {
 	case o.serve:
 		stop() // an interrupt must also end the wait for input
 		return (&service{app: app, db: db, cfg: o.column, column: column}).serve(context.WithoutCancel(ctx))
-	case o.rewrap || o.count:
+	case o.rewrap || o.backfill || o.count:
 		return maintain(ctx, db, column, o)
 	case o.set != nil:
 		return sqlcolumn.Transact(ctx, db, nil, func(ctx context.Context, tx *sql.Tx) error {
@@ -205,9 +211,22 @@ func read(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options)
 	return out.Flush()
 }
 
-// maintain counts or rewraps the column.
+// pausingDB lets a test write to a row that a backfill has already read.
+type pausingDB struct{ *sql.DB }
+
+func (db pausingDB) BeginTx(ctx context.Context, opts *sql.TxOptions) (*sql.Tx, error) {
+	fmt.Println("paused")
+	_, _ = fmt.Scanln() // any result resumes
+	return db.DB.BeginTx(ctx, opts)
+}
+
+// maintain counts, backfills or rewraps the column.
 func maintain(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options) error {
 	var handle sqlcolumn.DB = db
+	if o.pause {
+		handle = pausingDB{db}
+	}
+
 	switch o.handle {
 	case "minimal":
 		handle = struct{ sqlcolumn.DB }{db}
@@ -230,12 +249,19 @@ func maintain(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *opti
 		handle = tx
 	}
 
-	if !o.rewrap {
+	if !o.rewrap && !o.backfill {
 		counts, err := column.CountVersions(ctx, handle, sqlcolumn.RewrapOptions{})
 		return errors.Join(err, json.NewEncoder(os.Stdout).Encode(counts))
 	}
 
-	totals, err := column.Rewrap(ctx, handle, sqlcolumn.RewrapOptions{PageRows: o.pageRows})
+	var totals sqlcolumn.Progress
+	var err error
+	if o.backfill {
+		totals, err = column.Backfill(ctx, handle, sqlcolumn.BackfillOptions{PageRows: o.pageRows, Decrypt: o.decrypt})
+	} else {
+		totals, err = column.Rewrap(ctx, handle, sqlcolumn.RewrapOptions{PageRows: o.pageRows})
+	}
+
 	printed := map[string]any{
 		"rewrapped": totals.Rewrapped, "current": totals.Current, "changed": totals.Changed, "failed": totals.Failed,
 	}
