@@ -128,7 +128,8 @@ func (b *backfill) decryptPage(ctx context.Context, page []*storedRow) error {
 
 // plaintextOf returns the plaintext of a row that has its result, or NULL and the reason to leave the row alone.
 func (b *backfill) plaintextOf(row *storedRow) (sql.NullString, error) {
-	stored, decrypted := row.stored.value.String, string(row.result.Data)
+	stored := row.stored.value.String
+	plaintext := string(row.result.Data)
 
 	var err error
 	switch {
@@ -137,21 +138,22 @@ func (b *backfill) plaintextOf(row *storedRow) (sql.NullString, error) {
 	case looksEncrypted(stored) && !isSealed(stored):
 		err = errVaultCiphertext
 	case b.readsAsPlaintext(stored):
-		decrypted, err = stored, checkText(stored)
+		plaintext = stored
+		err = checkText(stored)
 	case row.result.Err != nil:
 		err = row.result.Err
-	case b.decrypts && looksEncrypted(decrypted):
+	case b.decrypts && looksEncrypted(plaintext):
 		err = errStaysEncrypted
 	case !b.decrypts && b.cfg.Phase == SearchPlaintext:
 		err = errNotSearchable
 	default:
-		err = checkText(decrypted)
+		err = checkText(plaintext)
 	}
 
 	if err != nil {
 		return sql.NullString{}, err
 	}
-	return notNull(decrypted), nil
+	return notNull(plaintext), nil
 }
 
 // apply converts the values that are not NULL, one per row, and records each result or failure in its row.

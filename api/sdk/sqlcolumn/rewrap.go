@@ -76,7 +76,8 @@ func (r *rewrap) convert(ctx context.Context, page []*storedRow) error {
 	}
 
 	for _, row := range page {
-		row.wanted, row.failure = row.stored, row.result.Err
+		row.wanted = row.stored
+		row.failure = row.result.Err
 		if row.failure != nil {
 			continue
 		}

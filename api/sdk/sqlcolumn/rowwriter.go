@@ -74,7 +74,8 @@ func (c *Column) newRowWriter(ctx context.Context, t *table) (*rowWriter, error)
 	var widthQuery string
 	switch t.engine {
 	case postgreSQLEngine:
-		widthQuery, w.lockClause = postgreSQLWidth, postgreSQLLock
+		widthQuery = postgreSQLWidth
+		w.lockClause = postgreSQLLock
 		if t.holdsPlaintext {
 			w.lockClause = fullLock
 		}
@@ -143,9 +144,11 @@ func checkWidth(column string, width int, values ...string) error {
 func (w *rowWriter) writePage(ctx context.Context, page []*storedRow) error {
 	var values, indexes []string
 	for _, row := range page {
-		values, indexes = append(values, row.wanted.value.String), append(indexes, row.wanted.index.String)
+		values = append(values, row.wanted.value.String)
+		indexes = append(indexes, row.wanted.index.String)
 	}
-	if err := errors.Join(checkWidth("column", w.valueWidth, values...), checkWidth("index column", w.indexWidth, indexes...)); err != nil {
+	err := errors.Join(checkWidth("column", w.valueWidth, values...), checkWidth("index column", w.indexWidth, indexes...))
+	if err != nil {
 		return err
 	}
 
