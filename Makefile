@@ -298,8 +298,8 @@ test-clients-kmip: deps ## Test KMIP with PyKMIP and libmongocrypt, which it ins
 	$(KMIPTEST) -run '^Test(PyKMIP|Libmongocrypt)'
 	$(INMEMORY) $(TEST) -count=1 -v -run '^TestOASIS$$' ./api/server/kmip
 
-test-clients-java: deps ## Run the manual's Java and Node.js programs; installs a JDK and Node.js
-	@tools/package/deps.sh javac:default-jdk-headless node:nodejs
+test-clients-java: deps ## Run the manual's Java and Node.js programs; installs a JDK, a JDBC driver and Node.js
+	@tools/package/deps.sh javac:default-jdk-headless node:nodejs /usr/share/java/sqlite-jdbc.jar:libxerial-sqlite-jdbc-java
 	$(KMIPTEST) -run '^TestJavaAndNode$$'
 
 PKCS11TEST := $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags clients ./tools/cryptoserve-pkcs11

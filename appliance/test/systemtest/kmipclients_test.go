@@ -34,17 +34,23 @@ func kmipRecipe(t *testing.T, language string) string {
 }
 
 // recipe returns the code blocks of a page of the manual that are in the given language.
-func recipe(t *testing.T, path, language string) (code string) {
+func recipe(t *testing.T, path, language string) string {
+	t.Helper()
+	return strings.Join(recipeBlocks(t, path, language), "")
+}
+
+// recipeBlocks is like recipe, for blocks that are separate files.
+func recipeBlocks(t *testing.T, path, language string) (blocks []string) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/" + path)
 	noError(t, err)
 	for _, block := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllSubmatch(page, -1) {
-		code += string(block[1])
+		blocks = append(blocks, string(block[1]))
 	}
-	if code == "" {
+	if len(blocks) == 0 {
 		t.Fatalf("the page has no %s block", language)
 	}
-	return code
+	return blocks
 }
 
 // kmipNode is a development node with a KMIP port.
