@@ -87,6 +87,7 @@ SAME = {
             "v__reason"
         ),
         lambda m: m.Child.objects.annotate(n=Count("visits")),
+        lambda m: m.Visit.objects.values("patient").annotate(n=Count("pk")).filter(Q(n=9) | Q(patient__email=ANN)),
     ],
     "as_manager": [lambda m: changed(type(m.rows).as_manager(), model=m.Patient).filter(email=ANN)],
     "bulk_create": [
@@ -307,7 +308,12 @@ REJECTED = {
         lambda m: m.rows.annotate(x=Subquery(reasons(m))).order_by("x"),
         lambda m: m.Visit.objects.order_by("-patient__born"),
     ],
-    "raw": [lambda m: list(m.rows.raw(f"SELECT * FROM {table(m)} p WHERE p.email = %s", [ANN]))],
+    "raw": [
+        lambda m: list(m.rows.raw(f"SELECT * FROM {table(m)} p WHERE p.email = %s", [ANN])),
+        lambda m: list(m.Visit.objects.raw(f"SELECT v.* FROM clinic_visit v, {table(m)} p WHERE p.email = %s", [ANN])),
+        lambda m: list(m.Visit.objects.raw(f"SELECT v.id, p.email FROM clinic_visit v, {table(m)} p")),
+        lambda m: list(m.rows.raw(f"SELECT id, notes AS city FROM {table(m)}")),
+    ],
     "union": [
         lambda m: part(m, "name").union(part(m, "name")),
         lambda m: part(m, "city").union(part(m, "name"), all=True),

@@ -19,6 +19,7 @@ from .django_site.clinic.models import ENCRYPTED, PLAIN
 from .postgres import INDEX_KEY
 
 TABLES = ("Patient", "Visit", "Child")
+_verified = set()  # most rows are the same after every case
 
 
 def comparable(result):
@@ -46,11 +47,12 @@ def check_storage(connection):
             rows = cursor.fetchall()
 
         assert all(mac is None for value, mac in rows if value is None)
-        rows = [row for row in rows if row[0] is not None]
+        rows = [row for row in rows if row[0] is not None and (field, row) not in _verified]
         assert all(fields.is_ciphertext(value) for value, _ in rows)
         if field.index_field:
             texts = field.read([value for value, _ in rows])
             assert [mac for _, mac in rows] == fields.index_all(INDEX_KEY, 1, field.column_name, texts)
+        _verified.update((field, row) for row in rows)
 
 
 @contextlib.contextmanager

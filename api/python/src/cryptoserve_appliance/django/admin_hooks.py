@@ -1,16 +1,37 @@
-"""Keeps Django's admin from offering what an encrypted field cannot do."""
+"""Keeps Django's admin from logging plaintext, and from offering what an encrypted field cannot do."""
 
 from __future__ import annotations
 
 import functools
-from typing import Any, Iterator, List
+from typing import Any, Dict, Iterator, List
 
 from django.apps import apps
 from django.core import checks
 from django.core.exceptions import FieldDoesNotExist
 from django.db.models import F, OrderBy
 
-from .hooks import around
+from ..column_values import EncryptedColumnError
+from .hooks import around, hiding_plaintext, setting
+
+
+class _Nameless:
+    """Stands for a row whose name reveals an encrypted field."""
+
+    def __init__(self, row: Any) -> None:
+        self._meta, self.pk = row._meta, row.pk
+
+    def __str__(self) -> str:
+        return f"{self._meta.object_name} object ({self.pk})"
+
+
+def _for_log(row: Any) -> Any:
+    """Returns what the admin may log for a row. The log stores the row's name in the database."""
+    try:
+        with setting(hiding_plaintext, True):
+            str(row)
+    except EncryptedColumnError:
+        return _Nameless(row)
+    return row
 
 
 def field_at(model: Any, path: Any) -> Any:
@@ -37,11 +58,40 @@ def field_at(model: Any, path: Any) -> Any:
 @functools.lru_cache(maxsize=None)
 def install(encrypted: Any) -> None:
     """Extends the admin, if the project uses it. ``encrypted`` is the base class of the encrypted fields."""
-    if not apps.is_installed("django.contrib.admin"):
-        return
+    if apps.is_installed("django.contrib.admin"):
+        _hide_names()
+        _disable_sorting(encrypted)
+        _check_options(encrypted)
 
+
+def _hide_names() -> None:
     from django.contrib import admin
-    from django.contrib.admin.checks import ModelAdminChecks
+
+    @around(admin.ModelAdmin, "log_addition")
+    @around(admin.ModelAdmin, "log_change")
+    def log(original: Any, model_admin: Any, request: Any, obj: Any, message: Any) -> Any:
+        return original(model_admin, request, _for_log(obj), message)
+
+    @around(admin.ModelAdmin, "log_deletions")
+    def log_deletions(original: Any, model_admin: Any, request: Any, queryset: Any) -> Any:
+        return original(model_admin, request, list(map(_for_log, queryset)))
+
+    @around(admin.ModelAdmin, "construct_change_message")
+    def describe(original: Any, model_admin: Any, request: Any, form: Any, formsets: Any, add: bool = False) -> Any:
+        """Replaces the names of the rows that inline forms changed."""
+        names: Dict[str, str] = {}
+        for formset in formsets or ():
+            rows = [*formset.new_objects, *formset.deleted_objects, *(row for row, _ in formset.changed_objects)]
+            names |= {str(row): str(_for_log(row)) for row in rows}
+
+        message = original(model_admin, request, form, formsets, add)
+        for details in (details for change in message for details in change.values() if "object" in details):
+            details["object"] = names.get(details["object"], details["object"])
+        return message
+
+
+def _disable_sorting(encrypted: Any) -> None:
+    from django.contrib import admin
     from django.contrib.admin.views.main import ChangeList
 
     def is_sortable(model_admin: Any, column: Any) -> bool:
@@ -58,6 +108,10 @@ def install(encrypted: Any) -> None:
         """Ignores an ordering in the URL, which may be a bookmark from before the field was encrypted."""
         return original(changelist, column) if is_sortable(changelist.model_admin, column) else None
 
+
+def _check_options(encrypted: Any) -> None:
+    from django.contrib.admin.checks import ModelAdminChecks
+
     def problems(model_admin: Any) -> Iterator[Any]:
         def encrypted_among(paths: Any) -> List[Any]:
             found = [(path, field_at(model_admin.model, path)) for path in paths or ()]
@@ -71,9 +125,8 @@ def install(encrypted: Any) -> None:
             if not (field.choices and field.index_field):
                 yield "list_filter", path, "filter only a field with choices and a BlindIndexField"
 
-        for option, paths in (("ordering", model_admin.ordering), ("date_hierarchy", [model_admin.date_hierarchy])):
-            for path, _ in encrypted_among(paths):
-                yield option, path, "use another field"
+        for path, _ in encrypted_among(model_admin.ordering):
+            yield "ordering", path, "order by another field"
 
     @around(ModelAdminChecks, "check")
     def check(original: Any, checker: Any, model_admin: Any, **options: Any) -> List[Any]:

@@ -31,10 +31,10 @@ class Loaded(NamedTuple):
 
 
 class _Attribute(DeferredAttribute):  # type: ignore[misc]
-    """The attribute of an encrypted field. It keeps the plaintext out of the natural keys in a dump."""
+    """The attribute of an encrypted field. It keeps the plaintext out of dumped natural keys and the admin's log."""
 
     def __get__(self, instance: Any, cls: Any = None) -> Any:
-        if instance is not None and hooks.dumping_natural_key.get():
+        if instance is not None and hooks.hiding_plaintext.get():
             raise EncryptedColumnError(
                 f"a natural key would put the plaintext of {self.field} in the dump",
                 hint="dump without natural foreign keys",
@@ -76,6 +76,7 @@ class EncryptedField(ColumnOptions, models.Field):  # type: ignore[misc]
     ``column_name`` and ``converting`` are those of SQLAlchemy's EncryptedString. Other options are Django's.
     """
 
+    migration_default: Optional[Tuple[str, str]] = None  # the text and stored form that existing rows receive
     descriptor_class = _Attribute
     non_db_attrs = (*models.Field.non_db_attrs, "context", *_OPTIONS)
 

@@ -12,7 +12,7 @@ Hook = Callable[..., Any]
 
 # The work in progress that changes how a field behaves.
 deserializing: ContextVar[str] = ContextVar("deserializing", default="")  # "python" or "xml"
-dumping_natural_key: ContextVar[bool] = ContextVar("dumping_natural_key", default=False)
+hiding_plaintext: ContextVar[bool] = ContextVar("hiding_plaintext", default=False)
 creating_table: ContextVar[bool] = ContextVar("creating_table", default=False)
 
 

@@ -48,22 +48,27 @@ class _Search(Lookup):  # type: ignore[misc]
 
         return field.get_prep_value(value)
 
-    def search(self, compiler: Any, values: List[Any]) -> Any:
-        """Returns the SQL that matches any of the values."""
+    def compared_column(self) -> Any:
+        """Returns the blind index, or the column itself while its plaintext is searched."""
+        self.require_index()
         field = self.lhs.output_field
         if not isinstance(self.lhs, EncryptedCol):
             raise misuse(field, "in a comparison through a subquery or other expression")
+        return stored_column(self.lhs.alias, field if field.converting == SEARCH_PLAINTEXT else field.index_field)
+
+    def get_group_by_cols(self) -> List[Any]:
+        return [self.compared_column()]
+
+    def search(self, compiler: Any, values: List[Any]) -> Any:
+        """Returns the SQL that matches any of the values."""
+        field, column = self.lhs.output_field, self.compared_column()
         if not compiler.query.alias_cols:  # the SQL becomes part of the schema
             raise misuse(field, "in a constraint, index or generated column")
 
         texts = [field.codec.encode(value) for value in values if value is not None]
-        if field.converting == SEARCH_PLAINTEXT:
-            column, operands = field, texts
-        else:
-            column, operands = field.index_field, field.indexes_of(texts)
+        operands = texts if column.target is field else field.indexes_of(texts)
 
-        target = stored_column(self.lhs.alias, column)
-        comparison = lookups.Exact(target, operands[0]) if len(operands) == 1 else lookups.In(target, operands)
+        comparison = lookups.Exact(column, operands[0]) if len(operands) == 1 else lookups.In(column, operands)
         return compiler.compile(comparison)
 
     def require_index(self) -> None:
@@ -111,7 +116,7 @@ class IsNull(lookups.IsNull):  # type: ignore[misc]
         return super().process_lhs(compiler, connection, lhs)
 
 
-SUPPORTED = {lookup.lookup_name: lookup for lookup in (Exact, In, IsNull)}
+SUPPORTED = {"exact": Exact, "in": In, "isnull": IsNull}
 
 
 def rejecting(field: Any, name: str) -> Any:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 from collections import defaultdict
 from typing import Any, Dict, Iterable, Iterator, List
@@ -42,6 +41,13 @@ def _apply_converters(original: Any, compiler: Any, rows: Iterable[Any], convert
     return original(compiler, rows, converters)
 
 
+def _load(field: EncryptedField, stored: List[Any], label: str) -> List[Any]:
+    if not label:
+        return field.load(stored)
+    with labels.Block(label):
+        return field.load(stored)
+
+
 def _decrypting(
     rows: Iterator[Any], positions: Dict[EncryptedField, List[int]], size: int, label: str
 ) -> Iterator[Any]:
@@ -50,9 +56,7 @@ def _decrypting(
         columns: List[Any] = list(zip(*chunk))
 
         for field, own in positions.items():
-            with labels.Block(label) if label else contextlib.nullcontext():
-                results = field.load([value for position in own for value in columns[position]])
-
+            results = _load(field, [value for position in own for value in columns[position]], label)
             for number, position in enumerate(own):
                 columns[position] = map(Loaded, results[number * len(chunk) : (number + 1) * len(chunk)])
 

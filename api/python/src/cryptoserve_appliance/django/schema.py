@@ -26,21 +26,21 @@ def _effective_default(original: Any, editor: Any, field: Any) -> Any:
         return original(editor, field)
 
     # Django asks several times, and a callable default or a new ciphertext would differ each time.
-    if "_migration_default" not in vars(field):
+    if field.migration_default is None:
         value = editor._effective_default(field)
         if value is None:
             return None
         text = field.text_of(value)
-        field._migration_default = text, field.stored_forms([text])[0]
-    return field._migration_default[1]
+        field.migration_default = text, field.stored_forms([text])[0]
+    return field.migration_default[1]
 
 
 def _index_defaults(editor: Any, model: Any) -> None:
     """Gives the rows that received a default its blind index, once both columns exist."""
     for field in encrypted_fields(model):
         place = model._meta.db_table, field.column
-        if "_migration_default" in vars(field):
-            _defaults(editor)[place] = vars(field).pop("_migration_default")
+        if field.migration_default is not None:
+            _defaults(editor)[place], field.migration_default = field.migration_default, None
         if field.index_field is None or place not in _defaults(editor):
             continue
 

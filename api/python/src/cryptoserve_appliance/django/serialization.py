@@ -22,7 +22,7 @@ def _value_from_field(original: Any, serializer: Any, row: Any, field: Any) -> A
 @around(xml_serializer.Serializer, "handle_fk_field")
 @around(xml_serializer.Serializer, "handle_m2m_field")
 def _handle_relation(original: Any, serializer: Any, row: Any, field: Any) -> Any:
-    with hooks.setting(hooks.dumping_natural_key, serializer.use_natural_foreign_keys):
+    with hooks.setting(hooks.hiding_plaintext, serializer.use_natural_foreign_keys):
         return original(serializer, row, field)
 
 

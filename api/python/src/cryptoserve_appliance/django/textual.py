@@ -1,4 +1,4 @@
-"""Rejects handwritten SQL that names an encrypted column: in extra(), in RawSQL, and after the select list of raw().
+"""Rejects handwritten SQL that names an encrypted column: in extra(), RawSQL and raw().
 
 The SQL is not parsed, so this catches mistakes only. A cursor bypasses the ORM, and is not checked.
 """
@@ -17,8 +17,9 @@ from .base import encrypted_fields
 from .hooks import around
 
 _STRING = re.compile(r"'[^']*'|%\(\w+\)s|%s")
-_NAME = re.compile(r"""(?:(\w+)["`]?\.["`]?)?(\w+)""")
+_NAME = re.compile(r"""(?:(\w+)["`]?\.["`]?)?(\w+)\b(?!\()""")  # a qualifier and a name, unless that is a function
 _FROM = re.compile(r"\bfrom\b", re.IGNORECASE)
+_WHOLE_ITEM = re.compile(r"""(?:\bselect|,)\s*(?:["`]?\w+["`]?\.)?["`]?(\w+)["`]?\s*(?=,|$)""", re.IGNORECASE)
 
 
 def _check(sql: str, model: Any, tables: Iterable[str]) -> None:
@@ -27,8 +28,11 @@ def _check(sql: str, model: Any, tables: Iterable[str]) -> None:
         return
 
     models = {other._meta.db_table.lower(): other for other in model._meta.apps.get_models()}
-    used = {table.lower() for table in tables} | {m._meta.db_table.lower() for m in (model, *model._meta.all_parents)}
-    for qualifier, name in _NAME.findall(_STRING.sub(" ", sql).lower()):
+    names = _NAME.findall(_STRING.sub(" ", sql).lower())
+
+    own = [owner._meta.db_table for owner in (model, *model._meta.all_parents)]
+    used = {table.lower() for table in (*own, *tables)} | {name for _, name in names}
+    for qualifier, name in names:
         candidates = {qualifier} if qualifier in models else used & models.keys()
         for field in (field for table in candidates for field in encrypted_fields(models[table])):
             if field.column.lower() == name:
@@ -44,20 +48,25 @@ def _check_fragment(sql: str, query: Any) -> None:
 
 @around(RawSQL, "as_sql")
 def _raw_sql(original: Any, node: Any, compiler: Any, connection: Any) -> Any:
-    _check_fragment(node.sql, compiler.query)
+    _check_fragment(str(node.sql), compiler.query)
     return original(node, compiler, connection)
 
 
 @around(ExtraWhere, "as_sql")
 def _extra_where(original: Any, node: Any, compiler: Any = None, connection: Any = None) -> Any:
     if compiler is not None:
-        _check_fragment(" ".join(node.sqls), compiler.query)
+        _check_fragment(" ".join(map(str, node.sqls)), compiler.query)
     return original(node, compiler, connection)
 
 
 @around(RawModelIterable, "__iter__")
 def _raw(original: Any, iterable: Any) -> Any:
+    """Allows only a column of the model that is selected under its own name, because Django converts just those."""
     queryset = iterable.queryset
-    _, *rest = _FROM.split(str(queryset.raw_query), maxsplit=1)
-    _check("".join(rest), queryset.model, ())
+    selected, *rest = _FROM.split(str(queryset.raw_query), maxsplit=1)
+
+    own = {field.column.lower() for field in queryset.model._meta.concrete_fields}
+    computed = _WHOLE_ITEM.sub(lambda item: "" if item[1].lower() in own else item[0], selected)
+
+    _check(" ".join([computed, *rest]), queryset.model, ())
     return original(iterable)

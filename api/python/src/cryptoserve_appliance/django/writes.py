@@ -177,11 +177,14 @@ def _update(original: Any, compiler: Any) -> Any:
 
 
 @around(Model, "_do_update")
-def _save(original: Any, row: Any, queryset: Any, using: str, key: Any, values: List[Assignment], *rest: Any) -> Any:
+def _save(
+    original: Any, row: Any, base_qs: Any, using: str, pk_val: Any, values: Any, *args: Any, **kwargs: Any
+) -> Any:
     """Leaves out the index of a deferred field, because save() writes all fields that are loaded."""
 
     def is_unchanged(field: Any) -> bool:
         source = _source_of(field)
         return source is not None and source.attname not in vars(row)
 
-    return original(row, queryset, using, key, [value for value in values if not is_unchanged(value[0])], *rest)
+    written = [assignment for assignment in values if not is_unchanged(assignment[0])]
+    return original(row, base_qs, using, pk_val, written, *args, **kwargs)

@@ -26,6 +26,7 @@ def define(prefix, field, index):
         fee=field("Decimal", null=True, blank=True, max_digits=10, decimal_places=2),
         weight=field("Float", null=True, blank=True),
         chart=field("JSON", null=True, blank=True),
+        __str__=lambda self: str(self.email),
         natural_key=lambda self: (self.email,),
         **({"email_index": index("email", unique=True)} if index else {}),
         **{f"{name}_index": index(name) for name in ("name", "born", "seen", "score", "fee", "weight") if index},
@@ -34,6 +35,7 @@ def define(prefix, field, index):
         "Visit",
         patient=models.ForeignKey(patient, models.CASCADE, related_name="visits"),
         reason=field("Text"),
+        __str__=lambda self: self.reason,
         **({"reason_index": index("reason")} if index else {}),
     )
     child = model("Child", patient, school=field("Text", default=""), grade=models.IntegerField(default=0))
