@@ -38,10 +38,11 @@ def require_supported(engine: Any) -> None:
             "with asyncio, use await connection.run_sync(lambda c: rewrap(c.engine, column))"
         )
     if engine.dialect.name not in _DIALECTS:
-        raise _unsupported(engine.dialect.name)
+        raise unsupported(engine.dialect.name)
 
 
-def _unsupported(name: str) -> EncryptedColumnError:
+def unsupported(name: str) -> EncryptedColumnError:
+    """Returns the error for a database in which rewrites are not known to be safe."""
     return EncryptedColumnError(
         f"columns cannot be rewritten or counted in the database {name}",
         hint="use SQLite, PostgreSQL, MySQL or MariaDB",
@@ -53,7 +54,7 @@ def require_all_rows(connection: Any, column: Any) -> None:
     if connection.dialect.name != "sqlite":
         version = str(connection.exec_driver_sql("SELECT version()").scalar())
         if _COMPATIBLE_PRODUCT.search(version):
-            raise _unsupported(version)
+            raise unsupported(version)
 
     obstacle = column_catalog.obstacle(connection, column)
     if obstacle:

@@ -15,6 +15,7 @@ from .sql_guard import EncryptedColumnError
 
 Key = Tuple[Any, ...]
 
+OTHER_KEY_HINT = "pass a Table whose primary key is another unique column, such as an integer"
 NO_LIMIT = 2**31 - 1  # an explicit LIMIT overrides MySQL's sql_select_limit
 _SIMPLE_KEYS = 900  # per statement; older versions of SQLite allow 999 parameters
 _COMPOSITE_PARTS = 200  # per statement; each is a condition for the planner to consider
@@ -91,7 +92,7 @@ class Keys:
         names = ", ".join(column.name for column in self.columns)
         return EncryptedColumnError(
             f"the primary key ({names}) of {self._table.name} {problem}",
-            hint=fix or "pass a Table whose primary key is another unique column, such as an integer",
+            hint=fix or OTHER_KEY_HINT,
         )
 
     def repeated(self) -> EncryptedColumnError:

@@ -24,6 +24,10 @@ Convert = Callable[[Sequence[Any]], List[Change]]
 CURRENT: Change = {}  # no change, but the row counts as rewrapped
 _TEXT_WIDTH = 65_535  # MySQL's TEXT; a narrower column is worth a scan for its longest value
 
+# Django's commands replace these parts of a hint.
+RESUME_ARGUMENT = "after=error.progress.last_key"
+FAILED_KEYS_HINT = "error.progress.failed has the keys"
+
 
 @dataclass(frozen=True)
 class Progress:
@@ -253,7 +257,7 @@ class Walk:
             raise _error(message, "", self._done, cause) from cause
 
         message = f"rewriting {self._name} was interrupted after {self._done.read} rows: {cause}"
-        raise _error(message, "resume with after=error.progress.last_key", self._done, cause) from cause
+        raise _error(message, f"resume with {RESUME_ARGUMENT}", self._done, cause) from cause
 
     def _rewrite(self, writer: Writer, chunk: Sequence[Any]) -> None:
         rows, done = self._rows, self._done
@@ -296,10 +300,10 @@ class Walk:
             problems.append(
                 f"{len(done.failed)} of {done.read} rows of {self._name} could not be converted: {self._first_error}"
             )
-            hints.append("error.progress.failed has the keys")
+            hints.append(FAILED_KEYS_HINT)
         if done.locked:
             problems.append(f"{len(done.locked)} of {done.read} rows of {self._name} stayed locked")
-            hints.append("retry the locked rows with after=error.progress.last_key")
+            hints.append(f"retry the locked rows with {RESUME_ARGUMENT}")
         if not problems:
             return
 

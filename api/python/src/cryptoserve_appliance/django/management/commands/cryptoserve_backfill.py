@@ -1,0 +1,22 @@
+"""The command cryptoserve_backfill."""
+
+import functools
+from typing import Any
+
+from ....column_rewrap import backfill
+from ..base import RewriteCommand
+
+
+class Command(RewriteCommand):
+    """Runs ``backfill`` on a field."""
+
+    help = "Brings existing rows in line with an encrypted field: fills its index, and encrypts or binds its values."
+
+    def add_arguments(self, parser: Any) -> None:
+        """Adds the reversal of a conversion."""
+        super().add_arguments(parser)
+        parser.add_argument("--decrypt", action="store_true", help="Store a converting field's values as plaintext.")
+
+    def run(self, engine: Any, column: Any, options: Any) -> None:
+        """Backfills the column."""
+        self.rewrite(functools.partial(backfill, engine, column, decrypt=options["decrypt"]), options)
