@@ -2,6 +2,7 @@
 # Lints, builds and tests the Python SDK with Debian's packages, against bin/cryptoserved: tools/dev/python.sh DIR
 #
 # The tests run twice: with Debian's Pydantic 1 and SQLAlchemy 1.4, and with version 2 of both from conda-forge.
+# Debian's Django is too old, so the first run takes Django 5.2 from conda-forge too. The second has Django 6.0.
 # The wheel and the mypy cache are left in DIR. Any further arguments are passed to pytest.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -23,6 +24,20 @@ if [ -z "${TEST_QUICK:-}" ]; then
 	tools/dev/unpack.sh "$TEST_SERVERS" mariadb-server-core mariadb-client-core
 fi
 
+work=$(mktemp -d)
+# Nodes sync their audit log for every request, which is faster in memory. PostgreSQL's account must enter the directory.
+scratch=$(mktemp -d -p "$(tools/dev/testdir.sh)")
+chmod 711 "$scratch"
+trap 'wait; rm -rf "$work" "$scratch"' EXIT
+
+conda_create() {
+	micromamba create --quiet --yes --prefix "$work/$1" --override-channels --channel conda-forge python=3.12 "${@:2}"
+}
+if command -v micromamba >/dev/null; then
+	conda_create django django=5.2 pytest-django & # during the linting
+	django_download=$!
+fi
+
 cd api/python
 $python generate.py --check
 black --quiet --check .
@@ -32,12 +47,6 @@ mypy --cache-dir "$dir/mypy"
 scripts=(../../tools/dev/clients/testdata/*.py ../../appliance/test/systemtest/testdata/*.py)
 black --quiet --check --config pyproject.toml "${scripts[@]}"
 flake8 "${scripts[@]}"
-
-work=$(mktemp -d)
-# Nodes sync their audit log for every request, which is faster in memory. PostgreSQL's account must enter the directory.
-scratch=$(mktemp -d -p "$(../../tools/dev/testdir.sh)")
-chmod 711 "$scratch"
-trap 'rm -rf "$work" "$scratch"' EXIT
 
 # Build from a copy, to keep build artifacts out of the work tree.
 mkdir "$work/source"
@@ -49,13 +58,20 @@ cmp ../../LICENSE "$(find "$work/wheel" -name LICENSE)"
 $python -m venv --without-pip --system-site-packages "$work/venv"
 "$work/venv/bin/python" -m pip install --quiet --no-index --no-deps "$work"/*.whl
 
+if command -v micromamba >/dev/null; then
+	wait "$django_download"
+	# These packages are pure Python, so Debian's interpreter can run them.
+	ln -s "$work"/django/lib/python3.12/site-packages/{asgiref,django,pytest_django*,sqlparse} "$work"/venv/lib/python3.*/site-packages
+fi
+
 # A quick run divides the modules between the environments. Only those that depend most on a library's version run in both.
 debian_flags=() conda_flags=()
 if [ -n "${TEST_QUICK:-}" ] && command -v micromamba >/dev/null; then
 	for module in tests/test_*.py; do
 		case ${module#tests/test_} in
-		columns.py | fields.py | *_guard.py) ;;
-		alembic_* | column_* | row_* | go_row_keys.py | offline_rows.py) debian_flags+=("--ignore=$module") ;;
+		columns.py | fields.py | django_queries.py | *_guard.py) ;;
+		django_conversion.py) conda_flags+=("--ignore=$module") ;;
+		alembic_* | column_* | django_* | row_* | go_row_keys.py | offline_rows.py) debian_flags+=("--ignore=$module") ;;
 		*) conda_flags+=("--ignore=$module") ;;
 		esac
 	done
@@ -64,12 +80,12 @@ fi
 # The tests mostly wait, so run both environments concurrently.
 conda_tests() {
 	if ! command -v micromamba >/dev/null; then
-		echo "micromamba is not in PATH, so Pydantic 2 and SQLAlchemy 2 were NOT tested"
+		echo "micromamba is not in PATH, so Django, Pydantic 2 and SQLAlchemy 2 were NOT tested"
 		[ "${CI:-}" != true ]
 		return
 	fi
-	micromamba create --quiet --yes --prefix "$work/conda" --override-channels --channel conda-forge \
-		python=3.12 pydantic=2 sqlalchemy=2 cryptography httpx urllib3 pip pytest pyyaml alembic greenlet psycopg pymysql gevent gunicorn
+	conda_create conda django=6.0 pytest-django pydantic=2 sqlalchemy=2 \
+		cryptography httpx urllib3 pip pytest pyyaml alembic greenlet psycopg pymysql gevent gunicorn
 	"$work/conda/bin/python" -m pip install --quiet --no-index --no-deps --root-user-action ignore "$work"/*.whl
 	TMPDIR=$scratch "$work/conda/bin/python" -m pytest -p no:cacheprovider "$@"
 }
