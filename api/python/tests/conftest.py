@@ -18,6 +18,8 @@ PROGRAMS = Path(os.environ.get("CRYPTOSERVE_PROGRAMS", ROOT / "bin"))
 SHARING = {
     "test_alembic_modes",
     "test_django_fields",
+    "test_django_interop",
+    "test_django_manual",
     "test_django_migrations",
     "test_django_queries",
     "test_fields",

@@ -23,6 +23,9 @@ var foreignPrefixes = []string{
 	"TestShopEncrypts",     // the example in develop/ci.md
 	"test_shop.py",         // another example there
 	"testdata/rsaBITS.pem", // BITS is a placeholder
+
+	// The project in develop/django.md.
+	"accounts/", "clinic/tests.py", "shop/", "manage.py", "runtests.py", "tests.py", "TestCase",
 }
 
 // sourceExtensions mark a word as the name of a repository file. Users also have YAML, JSON and text files, so such a
