@@ -89,6 +89,17 @@ def test_usable_keys(db: Any, node: Node, go_column: Any) -> None:
         assert old not in {fields.protection(value).key_id for value in stored(db, "v", "people")}, kind
 
 
+@on(POSTGRESQL)
+def test_binary_column(db: Any, node: Node, go_column: Any) -> None:
+    execute(db, "create table people (id integer primary key, v bytea)")
+    old = fill(db, ["1", "2"])
+    rotate(node)
+
+    result = go_column("-rewrap")
+    assert (result.stderr, json.loads(result.stdout)["rewrapped"]) == ("", 2)
+    assert old not in {fields.protection(bytes(value).decode()).key_id for value in stored(db, "v", "people")}
+
+
 @on(TRANSACTIONAL)
 def test_view(db: Any, go_column: Any) -> None:
     execute(db, "create table people (id integer primary key, v text)")

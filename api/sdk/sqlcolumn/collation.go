@@ -74,12 +74,12 @@ func swapCase(r rune) rune {
 	return r
 }
 
-// holdsExactly returns the condition that the value is byte for byte that of a parameter, whatever its collation.
-// Otherwise a rewrite could overwrite a concurrent write that changed only the case.
+// holdsExactly returns the condition under which an update may replace the value in a parameter. Where a row may not be
+// locked, it ignores the collation, so that a rewrite does not overwrite a concurrent write that changed only the case.
 func (t *table) holdsExactly(parameter string) string {
 	switch t.engine {
-	case postgreSQLEngine: // unlike a cast, concat keeps the padding of a CHAR column
-		return fmt.Sprintf(`%s IS NOT NULL AND pg_catalog.concat(%[1]s) COLLATE "C" = %s`, t.value, parameter)
+	case postgreSQLEngine: // rowWriter.lock has compared the bytes, and no conversion suits both CHAR and bytea
+		return t.value + " = " + parameter
 	case mySQLEngine:
 		return fmt.Sprintf("CAST(CONVERT(%s USING utf8mb4) AS BINARY) = CAST(CONVERT(%s USING utf8mb4) AS BINARY)",
 			t.value, parameter)

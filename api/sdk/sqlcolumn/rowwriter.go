@@ -193,8 +193,8 @@ func (w *rowWriter) write(ctx context.Context, row *storedRow) (result outcome, 
 		return unprocessed, undone(row)
 	case errors.Is(err, errAltered):
 		return changed, w.restore(context.WithoutCancel(ctx), row)
-	case violatesConstraint(err):
-		row.failure = errConstraint
+	case w.violatesConstraint(err):
+		row.failure = fmt.Errorf("%w: %w", errConstraint, w.redact(err))
 		return failed, nil
 	default:
 		return result, w.redact(err)
@@ -210,7 +210,10 @@ func (w *rowWriter) atomically(ctx context.Context, work func(DB) error) error {
 		}
 		if err := work(db); err != nil {
 			_, undoErr := db.ExecContext(context.WithoutCancel(ctx), "ROLLBACK TO SAVEPOINT cryptoserve_rewrap")
-			return errors.Join(err, undoErr)
+			if undoErr != nil {
+				return errors.Join(err, undoErr)
+			}
+			return err
 		}
 		_, err := db.ExecContext(ctx, "RELEASE SAVEPOINT cryptoserve_rewrap")
 		return err
