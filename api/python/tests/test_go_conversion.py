@@ -7,6 +7,7 @@ from typing import Any, Dict, Iterator
 
 from cryptoserve_appliance import fields
 
+from .conftest import ROOT
 from .databases import ALL, TRANSACTIONAL, execute, on
 from .postgres import INDEX_KEY
 from .test_column_migration import stored
@@ -68,6 +69,16 @@ def test_phases(db: Any, go_column: Any) -> None:
                 assert send("read") == {1: "ann", 2: "bob", 3: None, 4: "eve"}
                 assert [json.loads(line)["value"] for line in bulk.stdout.splitlines()] == ["ann", "bob", None, "eve"]
             execute(db, "delete from people where id = 4")
+
+
+def test_texts_that_look_encrypted() -> None:
+    """The Go SDK is tested with the same file."""
+    for kind, texts in json.loads((ROOT / "api/testdata/column_texts.json").read_text(encoding="utf-8")).items():
+        for text in texts:
+            assert (fields.is_sealed(text), fields.looks_encrypted(text)) == (
+                kind == "sealed",
+                kind != "plaintext",
+            ), text
 
 
 @on(["sqlite"])
@@ -168,6 +179,17 @@ def test_backfill_keeps_a_write_that_changes_only_the_case(db: Any, go_column: A
     assert (done["changed"], done["status"], stored(db, "v", "people")) == (1, 1, ["Ann"])
 
 
+@on(["sqlite"])
+def test_a_repeated_backfill_repairs_a_late_write(db: Any, go_column: Any) -> None:
+    create(db, "ann", "bob")
+    late = iter(["select 1", "update people set v = 'eve' where id = 1"])  # by a replica that lacks the index
+    assert backfill_beside(go_column, "search-plaintext", lambda: execute(db, next(late)))["rewrapped"] == 2
+
+    assert backfill(go_column, "search-plaintext") == ({"rewrapped": 1, "current": 1}, "")
+    assert backfill(go_column, "search-plaintext") == ({"current": 2}, "")
+    assert stored(db, "i", "people") == index("eve", "bob")
+
+
 @on(TRANSACTIONAL)
 def test_backfill_reports_bad_rows_and_finishes_the_others(db: Any, go_column: Any) -> None:
     before = ["ann", "ann", VAULT, encrypted("bob"), encrypted(VAULT), encrypted("eve")[:40], None, "zoë"]
@@ -177,6 +199,7 @@ def test_backfill_reports_bad_rows_and_finishes_the_others(db: Any, go_column: A
     totals, error = backfill(go_column, "search-plaintext")
     assert totals == {"rewrapped": 3, "failed": 5} and "ann" not in error.replace("cannot", "")
     assert all(part in error for part in ("row 2: the row violates", "row 3: the value is a Vault", "misses it"))
+    assert {"sqlite": "sqlite3.Error", "postgresql": "23505"}.get(db.kind, "23000") in error  # the redacted cause
     assert stored(db, "i", "people") == [*index("ann"), *[None] * 6, *index("zoë")]
     assert "row 1: the stored value is not encrypted" in backfill(go_column, "strict")[1]
     assert stored(db, "v", "people") == before

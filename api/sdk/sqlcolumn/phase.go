@@ -76,12 +76,15 @@ func (c *Column) readsAsPlaintext(stored string) bool {
 	return c.cfg.Phase != Strict && !isSealed(stored)
 }
 
-// The following rules must match fields.py in the Python SDK. If one SDK stored a text that the other decrypts, a user
-// could submit a stolen ciphertext and be shown its plaintext.
+// The following rules must match fields.py in the Python SDK; see api/testdata/column_texts.json. If one SDK stored a text
+// that the other decrypts, a user could submit a stolen ciphertext and be shown its plaintext.
 var (
 	// vaultCiphertext matches a ciphertext of Vault, which has at least 28 bytes.
 	vaultCiphertext = regexp.MustCompile(`^vault:v[0-9]+:(?:[A-Za-z0-9+/]{4}){9,}[A-Za-z0-9+/]{2}[A-Za-z0-9+/=]{2}$`)
-	notBase64       = regexp.MustCompile(`[^A-Za-z0-9+/=]`)
+	// usualHeader matches the base64 of {"v": after a length of two bytes. The first letter is the length's high bits.
+	usualHeader = regexp.MustCompile(`(?s)^A..7InYiO`)
+	// encodedStart matches the base64 of nine bytes, which hold the start of a header at any other offset.
+	encodedStart = regexp.MustCompile(`^A[A-Za-z0-9+/]{11}`)
 )
 
 // looksEncrypted reports whether a value is sealed, or is a ciphertext of Vault.
@@ -91,14 +94,11 @@ func looksEncrypted(value string) bool { return isSealed(value) || vaultCipherte
 // that it is false for a plaintext that merely begins with the prefix.
 func isSealed(value string) bool {
 	text := encodedPart(value)
-	if !strings.HasPrefix(text, "A") { // the high bits of the header's length
-		return false
-	}
-	if strings.HasPrefix(text[min(len(text), 3):], "7InYiO") { // the header at its usual offset
+	if usualHeader.MatchString(text) {
 		return true
 	}
 
-	start, err := base64.StdEncoding.DecodeString(notBase64.ReplaceAllString(text[:min(len(text), 12)], ""))
+	start, err := base64.StdEncoding.DecodeString(encodedStart.FindString(text))
 	return err == nil && bytes.Contains(start, []byte(`{"v":`))
 }
 

@@ -2,7 +2,9 @@ package sqlcolumn
 
 import (
 	"database/sql"
+	"encoding/json"
 	"errors"
+	"os"
 	"slices"
 	"testing"
 
@@ -52,6 +54,28 @@ func TestNewRejectsBadConversions(t *testing.T) {
 		cfg.Context, cfg.Table, cfg.Name = "user-pii", "users", "email"
 		if _, err := New(new(sdk.App), cfg); err == nil {
 			t.Errorf("%+v was accepted", cfg)
+		}
+	}
+}
+
+// The Python SDK is tested with the same file.
+func TestTextsThatLookEncrypted(t *testing.T) {
+	t.Parallel()
+	data, err := os.ReadFile("../../testdata/column_texts.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var texts map[string][]string
+	if err := json.Unmarshal(data, &texts); err != nil {
+		t.Fatal(err)
+	}
+
+	for kind, group := range texts {
+		for _, text := range group {
+			if isSealed(text) != (kind == "sealed") || looksEncrypted(text) != (kind != "plaintext") {
+				t.Errorf("%q is not classified as %s", text, kind)
+			}
 		}
 	}
 }

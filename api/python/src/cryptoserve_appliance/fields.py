@@ -32,6 +32,7 @@ PARALLEL = 3
 # Values with more characters than this go in requests of their own, which can be streams.
 LARGE = 1 << 20
 _BASE64 = re.compile(r"[A-Za-z0-9+/]+={0,2}")
+_ENCODED_START = re.compile(r"[A-Za-z0-9+/]{12}")  # nine bytes, which hold the start of a header
 _VAULT_PREFIX = re.compile(r"vault:v[0-9]+:")
 # Vault's shortest ciphertext is a nonce and a tag, or 28 bytes.
 _VAULT_CIPHERTEXT = re.compile(r"vault:v[0-9]+:(?:[A-Za-z0-9+/]{4}){9,}[A-Za-z0-9+/]{2}[A-Za-z0-9+/=]{2}")
@@ -313,13 +314,17 @@ def looks_encrypted(value: str) -> bool:
 
 
 def is_sealed(value: str) -> bool:
-    """Whether a value starts like a ciphertext, as opposed to plaintext that happens to start with the MARK prefix."""
+    """Whether a value starts like a ciphertext, as opposed to plaintext that happens to start with the MARK prefix.
+
+    The rule must match that of the Go SDK; see api/testdata/column_texts.json.
+    """
     if not value.startswith("ENC:A"):
         return _VAULT_PREFIX.match(value) is not None and is_sealed(MARK + _base64_of(value))
-    try:  # the first test is a shortcut for the second, with the header at its usual offset
-        return value.startswith("7InYiO", 7) or b'{"v":' in base64.b64decode(value[len(MARK) :][:12])
-    except ValueError:
-        return False
+    if value.startswith("7InYiO", 7):  # the header at its usual offset
+        return True
+
+    start = _ENCODED_START.match(value, len(MARK))
+    return start is not None and b'{"v":' in a2b_base64(start.group())
 
 
 def is_ciphertext(value: object) -> bool:
