@@ -1,5 +1,6 @@
 """Encrypted dates, numbers and JSON in SQLAlchemy 1.4 and 2."""
 
+import asyncio
 import pickle
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
@@ -8,9 +9,10 @@ import pytest
 import sqlalchemy as sa
 from sqlalchemy import orm
 from sqlalchemy.dialects import postgresql, sqlite
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.ext.mutable import MutableDict
 
-from cryptoserve_appliance import DecryptionError
+from cryptoserve_appliance import AsyncCryptoServe, DecryptionError
 from cryptoserve_appliance.fastapi import (
     BlindIndex,
     EncryptedColumnError,
@@ -22,11 +24,12 @@ from cryptoserve_appliance.fastapi import (
     EncryptedJSON,
     EncryptedString,
     backfill,
+    configure,
     count_versions,
     rewrap,
 )
 
-from .postgres import INDEX_KEY
+from .postgres import ASYNC_DRIVER, INDEX_KEY, url
 from .test_alembic_modes import migration
 from .test_column_migration import rotate
 
@@ -120,6 +123,20 @@ def test_every_write_is_searchable(database):
         table.drop(database)
 
 
+def test_fallbacks(database):
+    table = table_of(EncryptedInteger, sa.Column("text", EncryptedString("user-pii", strict=False)), bound=True)
+    table.create(database)
+    run(database, table.insert(), [{"id": 1, "v": 7, "text": "a"}, {"id": 2, "v": None, "text": None}])
+    v = table.c.v
+
+    def selected(expression):
+        return run(database, sa.select(expression).order_by(table.c.id))
+
+    assert selected(sa.func.coalesce(v, sa.literal(0, v.type))) == [7, 0]
+    assert selected(sa.func.coalesce(v, None)) == selected(sa.case((table.c.id == 1, v))) == [7, None]
+    assert selected(sa.func.coalesce(table.c.text, "none")) == ["a", "none"]
+
+
 @pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 def test_misuse_raises(database):
     day, text = sa.Column("day", EncryptedDate("user-pii")), sa.Column("text", EncryptedString("user-pii"))
@@ -140,6 +157,10 @@ def test_misuse_raises(database):
         "SQL value": lambda: table.update().values(day=sa.func.current_date()),
         "plain literal": lambda: table.update().values(day=sa.literal(date.min)),
         "copy of another type": lambda: table.update().values(day=text),
+        "plain fallback": lambda: sa.select(sa.func.coalesce(v, 0)),
+        "plain column as fallback": lambda: sa.select(sa.func.coalesce(v, table.c.id)),
+        "plain branch": lambda: sa.select(sa.case((table.c.id == 1, v), else_=0)),
+        "plain part of a union": lambda: sa.union_all(sa.select(v), sa.select(table.c.id)),
         "coalesce of another type": lambda: sa.select(sa.func.coalesce(text, v)),
         "union of another type": lambda: sa.union_all(sa.select(text), sa.select(v)),
         "search for another type": lambda: sa.select(v).where(v == "73519"),
@@ -264,3 +285,29 @@ def test_rewrites(database, node, as_text):
         if indexed:
             assert found(database, table, table.c.v == equal) == [1]
         table.drop(database)
+
+
+def test_asyncio(engine, application, postgres):
+    async def round_trips():
+        async_engine = create_async_engine(url(postgres, ASYNC_DRIVER), poolclass=sa.pool.NullPool)
+        async with AsyncCryptoServe("shop", environment="test") as client:
+            configure(client)
+            for kind, (value, equal, _, other) in CASES.items():
+                table = table_of(kind, bound=True)
+                Row = model_of(table)
+
+                async with AsyncSession(async_engine) as session:  # its rollback drops the table
+                    await session.run_sync(lambda sync: table.create(sync.connection()))
+                    session.add_all([Row(id=1, v=value), Row(id=2, v=other)])
+                    await session.flush()
+
+                    assert (await session.scalars(sa.select(Row.v).order_by(Row.id))).all() == [equal, other]
+                    if kind in INDEXABLE:
+                        assert await session.scalar(sa.select(Row.id).where(Row.v == other)) == 2
+                    with pytest.raises(EncryptedColumnError):
+                        await session.execute(table.insert(), {"id": 3, "v": b"bytes"})
+
+    try:
+        asyncio.run(round_trips())
+    finally:
+        configure(application)

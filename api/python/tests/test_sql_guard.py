@@ -78,6 +78,24 @@ REJECTED: Cases = {
     "delete": lambda db: db.execute(users.delete().where(users.c.email == sa.bindparam("e")), {"e": EMAIL}),
     "reversed": lambda db: db.query(User).filter(sa.literal(EMAIL) == User.email).all(),
     "join": lambda db: db.query(User).join(Note, User.name == Note.text).all(),
+    "bare WHERE": lambda db: db.query(User).filter(User.email).all(),
+    "bare WHERE in subquery": lambda db: db.query(sa.exists().where(User.email)).all(),
+    "bare subquery": lambda db: db.query(User).filter(sa.select(Note.text).scalar_subquery()).all(),
+    "bare HAVING": lambda db: db.query(User.id).group_by(User.id).having(User.email).all(),
+    "bare UPDATE": lambda db: db.execute(users.update().where(users.c.email).values(name="b")),
+    "bare DELETE": lambda db: db.query(Note).filter(Note.text).delete(synchronize_session=False),
+    "bare ORM join": lambda db: db.query(User).join(Note, users.c.email).all(),
+    "bare join in subquery": lambda db: db.query(User).join(Note, users.c.email).count(),
+    "bare Core join": lambda db: db.execute(sa.select(users.c.id).join(Note.__table__, users.c.email)),
+    "bare join with other columns": lambda db: db.execute(
+        sa.select(users).join(Note.__table__, users.c.email).with_only_columns(users.c.id)
+    ),
+    "bare join object": lambda db: db.execute(users.join(Note.__table__, users.c.email).select()),
+    "bare WHEN": lambda db: db.query(sa.case((User.email, 1), else_=0)).all(),
+    "bare FILTER": lambda db: db.query(sa.func.count(User.id).filter(User.email)).all(),
+    "bare upsert condition": lambda db: db.execute(
+        upsert(users).values(id=1).on_conflict_do_update(["id"], set_={"name": "b"}, where=users.c.email)
+    ),
     "tuple": lambda db: db.query(User).filter(sa.tuple_(User.id, User.email).in_([(1, EMAIL)])).all(),
     "in subquery": lambda db: db.query(User).filter(User.name.in_(sa.select(Note.text))).all(),
     "tuple in subquery": lambda db: db.query(User.id)

@@ -6,7 +6,7 @@ checked, so that a write that could not be extended is rejected and never leaves
 
 from __future__ import annotations
 
-from typing import Any, Dict, List, NoReturn, Optional, Tuple
+from typing import Any, Dict, List, NoReturn, Optional, Sequence, Tuple
 
 import sqlalchemy
 from sqlalchemy import event, orm
@@ -146,6 +146,11 @@ class _Plaintext(elements.Grouping):  # type: ignore[misc]
         self.type = sqlalchemy.String()
 
 
+def _unchanged_all(values: Sequence[str]) -> List[str]:
+    """The job that leaves each text as it is."""
+    return list(values)
+
+
 class Uncast(sqlalchemy.types.UserDefinedType):  # type: ignore[misc]
     """The type of a text parameter that is sent without a cast, so that a column's own type decides what is equal."""
 
@@ -153,7 +158,7 @@ class Uncast(sqlalchemy.types.UserDefinedType):  # type: ignore[misc]
 
     def bind_processor(self, dialect: Any) -> Any:
         """Replaces the ciphertext of a Pydantic field by its plaintext, as a search of the index does."""
-        return lambda value: column_values.convert((list,), value)
+        return lambda value: column_values.convert((_unchanged_all,), value)
 
     def literal_processor(self, dialect: Any) -> Any:
         """Renders the text in offline SQL."""

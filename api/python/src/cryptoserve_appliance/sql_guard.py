@@ -26,9 +26,6 @@ _CHECKED = "_encrypted_columns_checked"
 SCALARS = (str, int, float, Decimal, date)  # the Python values that a blind index can search for
 CHECKS: List[Callable[[Any], None]] = []  # further checks, each called once with every compiled statement
 
-# column_values cannot name this base, because SQLAlchemy is optional. The wrapper's text would hold the plaintext.
-EncryptedColumnError.__bases__ += (exc.DontWrapMixin,)
-
 
 def _reject(use: str) -> NoReturn:
     raise EncryptedColumnError(
@@ -175,8 +172,30 @@ def _forbid_as_plain(result: Any, *sources: Any) -> None:
     target = encrypted_type(result)
     if target is None:
         _forbid("a result that is read as plaintext", *sources)
-    elif any(source and source.codec is not target.codec for source in map(encrypted_type, _operands(sources))):
+        return
+
+    kinds = [encrypted_type(source) for source in _operands(sources) if not isinstance(source, elements.Null)]
+    if any(kind and kind.codec is not target.codec for kind in kinds):
         _reject("a result that is read as another type")
+    if None in kinds and target.codec is not TEXT:  # only a text column can be declared to read plaintext
+        raise EncryptedColumnError(
+            f"an unencrypted value cannot be in a result that is read as {type(target).__name__}",
+            hint="encrypt it with literal(value, column.type), or replace None in Python",
+        )
+
+
+def _conditions(element: Any) -> Iterator[Any]:
+    """Yields the expressions whose truth a statement or a clause tests."""
+    members = getattr(element, "__dict__", {})  # a column would pass other attribute names to its comparator
+    for name in ("_where_criteria", "_having_criteria", "onclause", "criterion"):  # the last is that of FILTER
+        yield members.get(name)
+    for name in ("_setup_joins", "_legacy_setup_joins"):  # the latter in version 1.4
+        yield [onclause for _, onclause, *_ in members.get(name, ())]
+
+    if isinstance(element, elements.Case):
+        yield [condition for condition, _ in element.whens]
+    elif isinstance(element, expression.Insert):
+        yield [getattr(clause, "update_whereclause", None) for clause in upserts_of(element)]
 
 
 def _check_select(select: Any) -> None:
@@ -302,6 +321,7 @@ def _check_element(element: Any) -> None:
 def _check_tree(root: Any) -> None:
     for element in visitors.iterate(root):
         _check_element(element)
+        _forbid("a condition", *_conditions(element))
 
 
 def is_batch_copy(table: Any) -> bool:
@@ -329,11 +349,17 @@ def _before_execute(_conn: Any, _cursor: Any, _sql: str, _parameters: Any, conte
     check(getattr(context, "compiled", None))
 
 
-def _hide_parameters(context: Any) -> None:
-    """Hides the parameters of an error raised during parameter processing, because they are still plaintext."""
+def _hide_parameters(context: Any) -> Optional[Exception]:
+    """Hides the parameters of an error raised during parameter processing, because they are still plaintext.
+
+    It returns an EncryptedColumnError, which SQLAlchemy then raises in place of its StatementError.
+    """
     error = context.sqlalchemy_exception
     if context.execution_context is None and isinstance(error, exc.StatementError):
         error.params, error.hide_parameters = None, True
+
+    original = context.original_exception
+    return original if isinstance(original, EncryptedColumnError) else None
 
 
 def _check_column(column: Any, table: Any) -> None:
@@ -362,7 +388,7 @@ def install() -> None:
     if event.contains(Engine, "before_cursor_execute", _before_execute):
         return
     event.listen(Engine, "before_cursor_execute", _before_execute)
-    event.listen(Engine, "handle_error", _hide_parameters)
+    event.listen(Engine, "handle_error", _hide_parameters, retval=True)
     event.listen(sqlalchemy.Column, "after_parent_attach", _check_column)
     for kind in ("UniqueConstraint", "PrimaryKeyConstraint", "ForeignKeyConstraint", "Index"):
         event.listen(getattr(sqlalchemy, kind), "after_parent_attach", _check_constraint)
