@@ -62,9 +62,17 @@ type options struct {
 }
 
 func main() {
+	if err := run(parseFlags()); err != nil {
+		fmt.Fprintln(os.Stderr, "columnreader:", err)
+		os.Exit(1)
+	}
+}
+
+func parseFlags() *options {
 	var o options
 	flag.StringVar(&o.driver, "driver", "postgres", "postgres or sqlite3, or for -rewrap and -count also mysql")
 	flag.StringVar(&o.dsn, "dsn", "", "connection string")
+
 	flag.StringVar(&o.column.Table, "table", "", "table name")
 	flag.StringVar(&o.column.Name, "column", "", "name of the encrypted column")
 	flag.StringVar(&o.column.Context, "context", "", "encryption context")
@@ -77,6 +85,7 @@ func main() {
 		o.column.AssociatedData = []byte(s)
 		return nil
 	})
+
 	flag.StringVar(&o.column.IndexKey, "index-key", "", "name of the blind index's HMAC key")
 	flag.StringVar(&o.column.IndexColumn, "index-column", "", "name of the blind index column")
 	flag.Func("index-version", "version of the HMAC key (default 1)", func(s string) error {
@@ -84,11 +93,13 @@ func main() {
 		o.column.IndexVersion = uint32(version)
 		return err
 	})
+
 	flag.Func("find", "print only the rows that hold this value", func(s string) error { o.find = &s; return nil })
 	flag.Func("set", "write this value to the row that -row selects", func(s string) error { o.set = &s; return nil })
 	flag.StringVar(&o.row, "row", "", "primary key of the row for -set")
 	flag.StringVar(&o.boundTo, "bound-to", "", "row key for ForRows, if it differs from -row")
 	flag.BoolVar(&o.insert, "insert", false, "make -set insert the row")
+
 	flag.BoolVar(&o.rewrap, "rewrap", false, "rewrap the column and print the totals")
 	flag.BoolVar(&o.count, "count", false, "print the number of rows by key version")
 	flag.StringVar(&o.handle, "handle", "db", "what -rewrap and -count work on: db, tx, begun (a connection in a transaction) or minimal")
@@ -96,6 +107,7 @@ func main() {
 	flag.BoolVar(&o.backfill, "backfill", false, "backfill the column and print the totals")
 	flag.BoolVar(&o.decrypt, "decrypt", false, "make -backfill store plaintext")
 	flag.BoolVar(&o.pause, "pause", false, "before each transaction of -backfill, print a line and wait for one, or for the input's end")
+
 	flag.BoolVar(&o.serve, "serve", false, "respond to requests on standard input")
 	flag.Func("phase", "search-plaintext, search-index, accept-plaintext or strict (the default)", func(s string) (err error) {
 		o.column.Phase, err = parsePhase(s)
@@ -106,10 +118,7 @@ func main() {
 	if o.driver == "mysql" {
 		o.column.Dialect = sqlcolumn.MySQL
 	}
-	if err := run(&o); err != nil {
-		fmt.Fprintln(os.Stderr, "columnreader:", err)
-		os.Exit(1)
-	}
+	return &o
 }
 
 func run(o *options) error {
@@ -155,7 +164,8 @@ func write(ctx context.Context, tx *sql.Tx, column *sqlcolumn.Column, o *options
 		return err
 	}
 	if o.column.IndexColumn != "" {
-		set, args = set+", "+pq.QuoteIdentifier(o.column.IndexColumn)+" = $3", append(args, column.Index(ctx, o.set))
+		set += ", " + pq.QuoteIdentifier(o.column.IndexColumn) + " = $3"
+		args = append(args, column.Index(ctx, o.set))
 	}
 	_, err := tx.ExecContext(ctx, fmt.Sprintf("UPDATE %s SET %s WHERE %s = $1",
 		pq.QuoteIdentifier(o.column.Table), set, pq.QuoteIdentifier(o.column.Key)), args...)
@@ -168,7 +178,8 @@ func read(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *options)
 	var args []any
 	if o.find != nil {
 		searched, wanted := column.Search(ctx, o.find)
-		where, args = "WHERE "+searched+" = $1", []any{wanted}
+		where = "WHERE " + searched + " = $1"
+		args = []any{wanted}
 	}
 	rows, err := db.QueryContext(ctx, fmt.Sprintf("SELECT %s, %s FROM %s %s ORDER BY 1",
 		pq.QuoteIdentifier(o.column.Key), pq.QuoteIdentifier(o.column.Name), pq.QuoteIdentifier(o.column.Table),

@@ -40,7 +40,8 @@ type service struct {
 
 // serve responds to requests until its input ends.
 func (s *service) serve(ctx context.Context) error {
-	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	out := json.NewEncoder(os.Stdout)
+	in := json.NewDecoder(os.Stdin)
 	in.UseNumber()
 	in.DisallowUnknownFields()
 
@@ -64,7 +65,8 @@ func (s *service) serve(ctx context.Context) error {
 }
 
 func (s *service) handle(ctx context.Context, r *request) ([]row, error) {
-	table, key := pq.QuoteIdentifier(s.cfg.Table), pq.QuoteIdentifier(s.cfg.Key)
+	table := pq.QuoteIdentifier(s.cfg.Table)
+	key := pq.QuoteIdentifier(s.cfg.Key)
 	result := key + ", " + pq.QuoteIdentifier(s.cfg.Name)
 
 	switch r.Op {
@@ -75,7 +77,8 @@ func (s *service) handle(ctx context.Context, r *request) ([]row, error) {
 		names, marks, args := s.written(ctx, r)
 		if r.ID != nil {
 			args = append(args, r.ID)
-			names, marks = names+", "+key, fmt.Sprintf("%s, $%d", marks, len(args))
+			names += ", " + key
+			marks += fmt.Sprintf(", $%d", len(args))
 		}
 		return s.query(ctx, fmt.Sprintf("INSERT INTO %s (%s) VALUES (%s) RETURNING %s", table, names, marks, result), args...)
 
