@@ -13,7 +13,8 @@ import (
 )
 
 // TestGoProgramsFindTheSDK follows the installation steps in docs/develop/go-sdk.md against a local Git repository and
-// vets the example program. The module proxy is disabled, because the SDK must not need other modules.
+// vets the example program, together with the examples in columns.md. The module proxy is disabled, because the SDK must
+// not need other modules.
 func TestGoProgramsFindTheSDK(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
@@ -64,9 +65,40 @@ func TestGoProgramsFindTheSDK(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(shop, "main.go"), []byte(program), 0o600); err != nil {
 			t.Fatal(err)
 		}
+		if err := os.WriteFile(filepath.Join(shop, "columns.go"), columnExamples(t), 0o600); err != nil {
+			t.Fatal(err)
+		}
 		run(shop, "go mod init example.com/shop 2>&1\n"+block+"\ngo vet .")
 	}
 	if ways != 2 {
 		t.Errorf("the page has %d ways", ways)
 	}
+}
+
+// columnExamples returns a source file that has the Go examples of docs/develop/columns.md in one function.
+func columnExamples(t *testing.T) []byte {
+	t.Helper()
+	page, err := os.ReadFile("docs/develop/columns.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	blocks := strings.Split(string(page), "```go\n")[1:]
+	for i, block := range blocks {
+		blocks[i], _, _ = strings.Cut(block, "```")
+	}
+
+	return []byte(`package main
+
+import (
+	"context"
+	"database/sql"
+	"log"
+
+	"cryptoserve/api/sdk"
+	"cryptoserve/api/sdk/sqlcolumn"
+)
+
+func columns(ctx context.Context, app *sdk.App, db *sql.DB, check func(error)) {
+` + strings.Join(blocks, "\n") + "}\n")
 }

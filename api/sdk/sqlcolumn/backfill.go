@@ -43,7 +43,9 @@ type BackfillOptions struct {
 // cannot be checked, so confirm Progress.Cluster and Progress.Tenant. In the phase SearchPlaintext, it stops if the
 // database ignores case or trailing spaces and the values are not normalized, because the index matches exactly.
 //
-// Afterward it scans the rows again, and fails if one still lacks its index or has the wrong form.
+// Afterward it scans the rows again, and fails if one still lacks its index, or holds plaintext instead of ciphertext or
+// the reverse. That scan uses no key, so it misses an outdated index or binding that a program in an earlier phase wrote
+// behind the backfill. Repeat Backfill from the start until Progress.Rewrapped and Progress.Changed are zero.
 func (c *Column) Backfill(ctx context.Context, db DB, opts BackfillOptions) (Progress, error) {
 	progress := c.startProgress(ctx, opts.RewrapOptions)
 	if err := c.checkBackfill(db, opts); err != nil {
@@ -119,7 +121,11 @@ func (b *backfill) convert(ctx context.Context, page []*storedRow) error {
 	if err != nil || !indexed {
 		return err
 	}
-	return apply(page, plaintexts, b.indexing(ctx), func(row *storedRow, index sql.NullString) { row.wanted.index = index })
+	return b.computeIndexes(ctx, page, plaintexts)
+}
+
+func (b *backfill) computeIndexes(ctx context.Context, rows []*storedRow, plaintexts []sql.NullString) error {
+	return apply(rows, plaintexts, b.indexing(ctx), func(row *storedRow, index sql.NullString) { row.wanted.index = index })
 }
 
 func (b *backfill) decryptPage(ctx context.Context, page []*storedRow) error {
@@ -205,7 +211,7 @@ func (b *backfill) checkIndexKey(ctx context.Context, t *table, firstPage []*sto
 	for i, row := range rows {
 		plaintexts[i] = row.stored.value
 	}
-	err = apply(rows, plaintexts, b.indexing(ctx), func(row *storedRow, index sql.NullString) { row.wanted.index = index })
+	err = b.computeIndexes(ctx, rows, plaintexts)
 	if err != nil || slices.ContainsFunc(rows, matches) {
 		return err
 	}
