@@ -22,6 +22,7 @@ class Project:
         self.directory.mkdir()
         self.environ = {**os.environ, **environ, "PATH": f"{PROGRAMS}{os.pathsep}{os.environ['PATH']}"}
         self.environ.pop("DJANGO_SETTINGS_MODULE", None)
+        self.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each process would spend seconds on compiling Django
 
         self.python("-m", "django", "startproject", "shop", ".")
         self.add_settings(EXAMPLES["shop/settings.py"])

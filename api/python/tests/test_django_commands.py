@@ -80,7 +80,7 @@ class Router:
 
 @pytest.fixture(autouse=True)
 def settings():
-    with override_settings(DATABASE_ROUTERS=[Router()], USE_TZ=True, TIME_ZONE="America/Chicago"):
+    with override_settings(DATABASE_ROUTERS=[Router()]):
         with modify_settings(INSTALLED_APPS={"append": ["tests", "cryptoserve_appliance.django"]}):
             yield
 
