@@ -190,6 +190,8 @@ SAME = {
     "raw": [
         lambda m: list(m.rows.raw(f"SELECT * FROM {table(m)} ORDER BY id")),
         lambda m: list(m.rows.raw(f"SELECT id, email FROM {table(m)} WHERE id = %s", [101])),
+        lambda m: list(m.rows.raw(f"SELECT p.* FROM {table(m)} p, clinic_visit v ORDER BY p.id")),
+        lambda m: list(m.rows.raw(f"SELECT * FROM {table(m)} WHERE id IN (SELECT patient_id FROM clinic_visit)")),
     ],
     "resolve_expression": [lambda m: m.rows.filter(pk__in=m.rows.filter(email=ANN).values("pk"))],
     "reverse": [lambda m: m.rows.reverse()],
@@ -240,6 +242,7 @@ REJECTED = {
         lambda m: m.rows.annotate(x=Coalesce("notes", Value("secret"))),
         lambda m: m.rows.annotate(x=Value(ANN, m.Patient._meta.get_field("email"))),
         lambda m: m.rows.annotate(x=Subquery(reasons(m), output_field=TextField())),
+        lambda m: m.rows.annotate(x=Subquery(reasons(m), template="(SELECT MIN(reason) FROM (%(subquery)s) r)")),
         lambda m: m.rows.annotate(x=Lower(Subquery(reasons(m)))),
         lambda m: m.rows.annotate(x=Subquery(reasons(m))).filter(x="secret flu"),
         lambda m: m.rows.annotate(x=Window(RowNumber(), partition_by="name")),
@@ -312,6 +315,8 @@ REJECTED = {
         lambda m: list(m.rows.raw(f"SELECT * FROM {table(m)} p WHERE p.email = %s", [ANN])),
         lambda m: list(m.Visit.objects.raw(f"SELECT v.* FROM clinic_visit v, {table(m)} p WHERE p.email = %s", [ANN])),
         lambda m: list(m.Visit.objects.raw(f"SELECT v.id, p.email FROM clinic_visit v, {table(m)} p")),
+        lambda m: list(m.rows.raw(f"SELECT p.id, v.* FROM {table(m)} p JOIN clinic_visit v ON v.patient_id = p.id")),
+        lambda m: list(m.Visit.objects.raw(f"SELECT * FROM clinic_visit, (SELECT * FROM {table(m)}) p")),
         lambda m: list(m.rows.raw(f"SELECT id, notes AS city FROM {table(m)}")),
     ],
     "union": [

@@ -10,11 +10,14 @@ from django.apps import apps
 from django.contrib import admin
 from django.core import checks, serializers
 from django.core.exceptions import ValidationError
-from django.db import models
+from django.db import connections, models
+from django.db.backends.dummy.base import DatabaseWrapper as Unconfigured
 from django.db.models import F, Q
 from django.db.models.functions import Lower
+from django.db.models.signals import pre_save
 from django.test import AsyncClient, RequestFactory, override_settings
 from django.test.utils import isolate_apps
+from django.utils.functional import cached_property
 
 from cryptoserve_appliance import DecryptionError, fields, label, labels
 from cryptoserve_appliance.django import BlindIndexField, EncryptedColumnError, EncryptedJSONField, EncryptedTextField
@@ -135,6 +138,7 @@ def test_forms_and_assignments_never_accept_a_ciphertext(site):
     [
         {"unique_together": [("ward", "index")]},
         {"constraints": [models.UniqueConstraint(fields=["ward", "index"], name="one")]},
+        {"constraints": [models.UniqueConstraint(F("index"), F("ward"), name="one")]},
     ],
 )
 def test_a_constraint_on_the_index_validates_the_value(connection, scratch, meta):
@@ -245,8 +249,8 @@ def text(**options):
     return {"value": EncryptedTextField("user-pii", **options)}
 
 
-def indexed():
-    return {**text(), "index": BlindIndexField("value", key=INDEX_KEY)}
+def indexed(**options):
+    return {**text(), "index": BlindIndexField("value", key=INDEX_KEY, **options)}
 
 
 def constrained(constraint):
@@ -261,6 +265,7 @@ BAD_DEFINITIONS = [
     (3, lambda: {**text(), "meta": {"unique_together": [("id", "value")]}}),
     (3, lambda: constrained(models.UniqueConstraint(fields=["value"], name="c"))),
     (4, lambda: {**text(), "parent": models.ForeignKey("self", models.CASCADE, to_field="value")}),
+    (4, lambda: {**indexed(unique=True), "parent": models.ForeignKey("self", models.CASCADE, to_field="index")}),
     (5, lambda: {**indexed(), "value": models.TextField()}),
     (6, lambda: {**indexed(), "value": EncryptedJSONField("user-pii")}),
     (6, lambda: {**indexed(), "second": BlindIndexField("value", key=INDEX_KEY)}),
@@ -297,3 +302,55 @@ def test_ordering_is_checked_and_null_constraints_are_allowed(connection, scratc
         row.save()
         with pytest.raises(EncryptedColumnError):
             list(thing.objects.all())
+
+
+def test_the_checks_need_no_default_database(connection, scratch, monkeypatch):
+    monkeypatch.setattr(connections._connections, "default", Unconfigured({}))
+    model(**constrained(models.CheckConstraint(condition=Q(value__isnull=False), name="c")))
+
+    assert check_models([scratch]) == []
+
+
+@pytest.mark.parametrize("others", [[], ["ward"]])
+def test_a_receiver_can_load_a_deferred_field(connection, scratch, others):
+    def receiver(instance, **_):
+        seen.append(instance.value)
+
+    seen = []
+    thing = model(**indexed(), **{name: models.IntegerField(default=0) for name in others})
+    with tables(connection, thing):
+        thing.objects.create(value="a")
+        pre_save.connect(receiver, thing)
+        thing.objects.defer("value").get().save()
+
+        assert seen == ["a"] and thing.objects.filter(value="a").exists()
+
+
+def test_cached_values_stay_out_of_the_admin_log_and_dumps(connection, scratch):
+    def named(name, function, **members):
+        methods = {"__str__": lambda row: row.title, "natural_key": lambda row: (row.title,)}
+        return model(name, title=cached_property(function), **methods, **members)
+
+    person = named("Person", lambda row: row.value, **text())
+    card = named("Card", lambda row: row.person.title, person=models.ForeignKey(person, models.CASCADE))
+    box = named("Box", lambda row: "a box", cards=models.ManyToManyField(card))
+    names = ["contenttypes.ContentType", "auth.Permission", "auth.Group", "auth.User", "admin.LogEntry"]
+    *others, users, log = (apps.all_models[app][name] for app, name in (n.lower().split(".") for n in names))
+
+    with tables(connection, person, card, box, *others, users, log):
+        own = card.objects.create(person=person.objects.create(value="secret"))
+        box.objects.create().cards.add(own)
+        full = box.objects.prefetch_related("cards").get()
+        assert str(own) == str(full.cards.all()[0]) == "secret"
+
+        request = RequestFactory().get("/")
+        request.user = users.objects.create()
+        for row in own.person, own, full:
+            admin.ModelAdmin(type(row), admin.site).log_change(request, row, "")
+        logged = log.objects.order_by("pk").values_list("object_repr", flat=True)
+        assert list(logged) == ["Person object (1)", "Card object (1)", "a box"]
+
+        for name in "json", "xml":
+            for row in own, full:
+                with pytest.raises(EncryptedColumnError, match="natural key"):
+                    serializers.serialize(name, [row], use_natural_foreign_keys=True)

@@ -1,5 +1,6 @@
 """Encrypted fields in migrations."""
 
+import uuid
 from datetime import date
 
 import pytest
@@ -7,7 +8,7 @@ from django.db import migrations, models
 from django.db.migrations.state import ModelState, ProjectState
 from django.db.migrations.writer import MigrationWriter
 
-from cryptoserve_appliance import fields
+from cryptoserve_appliance import calls, fields
 from cryptoserve_appliance.django import BlindIndexField, EncryptedColumnError, EncryptedDateField, EncryptedTextField
 
 from .django_site import connection  # noqa: F401
@@ -141,3 +142,93 @@ def test_changes_that_would_lose_values_are_rejected(project):
 
     project.migrate(alter(text(column_name="shop_person.email")), migrations.RenameField("person", "email", "address"))
     assert project.people.get().address == "ann"
+
+
+def test_going_back_requires_decrypted_rows(project):
+    project.start(email=text(), email_index=index())
+    project.people.create(email="ann")
+    project.migrate(alter(text(converting="search-index")))
+
+    for field in text(converting="search-plaintext"), models.TextField():
+        with pytest.raises(EncryptedColumnError, match="cryptoserve_backfill shop.Person.email --decrypt"):
+            project.migrate(alter(field))
+
+    project.people.get().save()
+    project.migrate(alter(text(converting="search-plaintext")), alter(models.TextField()))
+    assert project.people.get(email="ann")
+
+
+def test_going_on_requires_a_backfill(project, monkeypatch):
+    def reject(**phase):
+        with pytest.raises(EncryptedColumnError, match="cryptoserve_backfill shop.Person.email"):
+            project.migrate(alter(text(**phase)))
+
+    monkeypatch.setattr("cryptoserve_appliance.django.stored_rows.CHUNK_SIZE", 1)
+    project.start(email=text(converting="search-plaintext"))
+    project.people.bulk_create([project.people.model(email=email) for email in ("ann", "bob")])
+    project.migrate(migrations.AddField("person", "email_index", index()))
+
+    project.people.get(email="ann").save()
+    reject(converting="search-index")
+    reject(strict=False)
+
+    project.people.get(email="bob").save()
+    with project.connection.cursor() as cursor:  # as a replica does that does not know the index
+        cursor.execute("UPDATE shop_person SET email = 'cy' WHERE email = 'bob'")
+    reject(converting="search-index")
+
+    project.people.get(email="cy").save()
+    project.migrate(alter(text(strict=False)))
+    project.people.get(email="ann").save()
+    reject()
+
+    project.people.get(email="cy").save()
+    project.migrate(alter(text()))
+
+
+@pytest.mark.parametrize("phase", [{"migrating": True}, {"converting": "search-index"}])
+def test_a_new_binding_requires_rows_that_have_it(project, phase):
+    project.start(email=EncryptedTextField("user-pii"))
+    project.people.create(email="ann")
+    project.migrate(alter(EncryptedTextField("user-pii", **phase)))
+
+    with pytest.raises(EncryptedColumnError, match="cryptoserve_backfill"):
+        project.migrate(alter(text(strict=False)))
+
+
+def test_a_migration_fills_a_new_or_changed_index(project, node):
+    with node.owner() as owner:
+        owner.send(calls.rotate_key(INDEX_KEY))
+
+    project.start(email=text(), nick=text(null=True))
+    ann = project.people.create(email="ann", nick="a")
+    project.people.create(email="bob", boss=ann)
+
+    project.migrate(
+        migrations.AddField("person", "digest", index(unique=True)),
+        migrations.AlterField("person", "digest", index(unique=True, version=2)),
+    )
+    assert [project.people.get(email=email).pk for email in ("ann", "bob")] == [1, 2]
+
+    project.migrate(migrations.AlterField("person", "digest", index("nick", unique=True, version=2)))
+    assert project.people.get(nick="a").pk == 1 and project.stored("digest")[1] is None
+
+
+def test_an_index_is_filled_under_a_composite_key(project, monkeypatch):
+    monkeypatch.setattr("cryptoserve_appliance.django.stored_rows.CHUNK_SIZE", 1)
+    key = {"pk": models.CompositePrimaryKey("ward", "id"), "ward": models.IntegerField(), "id": models.UUIDField()}
+    project.migrate(migrations.CreateModel("Person", [*key.items(), ("email", text())]))
+    project.people.bulk_create([project.people.model(ward=1, id=uuid.uuid4(), email="ann") for _ in range(2)])
+
+    project.migrate(migrations.AddField("person", "email_index", index()))
+    assert project.people.filter(email="ann").count() == 2
+
+
+def test_hooks_accept_the_keyword_arguments_of_django(project):
+    project.start()
+    operation, after = migrations.AddField("person", "ward", models.IntegerField(null=True)), project.state.clone()
+    operation.state_forwards("shop", after)
+
+    with project.connection.schema_editor() as editor:
+        operation.database_forwards("shop", schema_editor=editor, to_state=after, from_state=project.state)
+    assert project.stored("ward") == []

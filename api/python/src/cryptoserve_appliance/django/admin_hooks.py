@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 from typing import Any, Dict, Iterator, List
 
 from django.apps import apps
 from django.core import checks
-from django.core.exceptions import FieldDoesNotExist
-from django.db.models import F, OrderBy
 
-from ..column_values import EncryptedColumnError
 from .hooks import around, hiding_plaintext, setting
+from .introspection import field_at, uncached
 
 
 class _Nameless:
-    """Stands for a row whose name reveals an encrypted field."""
+    """Stands for a row whose name may reveal an encrypted field."""
 
     def __init__(self, row: Any) -> None:
         self._meta, self.pk = row._meta, row.pk
@@ -24,57 +23,41 @@ class _Nameless:
         return f"{self._meta.object_name} object ({self.pk})"
 
 
-def _for_log(row: Any) -> Any:
-    """Returns what the admin may log for a row. The log stores the row's name in the database."""
-    try:
-        with setting(hiding_plaintext, True):
-            str(row)
-    except EncryptedColumnError:
-        return _Nameless(row)
-    return row
+def _has_safe_name(row: Any, encrypted: Any) -> bool:
+    """Whether a row's name is known not to depend on an encrypted field, of its own or of a related row."""
+    if any(isinstance(field, encrypted) for field in row._meta.fields):
+        return False
 
-
-def field_at(model: Any, path: Any) -> Any:
-    """Returns the last field that an ordering or lookup names, as in "-owner__email__exact", or None."""
-    if isinstance(path, OrderBy):
-        path = path.expression
-    if isinstance(path, F):
-        path = path.name
-    if not isinstance(path, str):
-        return None
-
-    field = None
-    for name in path.lstrip("-^=@").split("__"):
-        try:
-            field = model._meta.get_field(name)
-        except FieldDoesNotExist:
-            break
-        model = field.related_model
-        if model is None:
-            break
-    return field
+    name = str(row)
+    with contextlib.suppress(Exception), setting(hiding_plaintext, True):  # the copy may also lack an annotation
+        return str(uncached(row)) == name
+    return False
 
 
 @functools.lru_cache(maxsize=None)
 def install(encrypted: Any) -> None:
     """Extends the admin, if the project uses it. ``encrypted`` is the base class of the encrypted fields."""
     if apps.is_installed("django.contrib.admin"):
-        _hide_names()
+        _hide_names(encrypted)
         _disable_sorting(encrypted)
         _check_options(encrypted)
 
 
-def _hide_names() -> None:
+def _hide_names(encrypted: Any) -> None:
     from django.contrib import admin
+
+    def for_log(row: Any) -> Any:
+        """Returns what the admin may log for a row. The log stores the row's name in the database."""
+        return row if _has_safe_name(row, encrypted) else _Nameless(row)
 
     @around(admin.ModelAdmin, "log_addition")
     @around(admin.ModelAdmin, "log_change")
     def log(original: Any, model_admin: Any, request: Any, obj: Any, message: Any) -> Any:
-        return original(model_admin, request, _for_log(obj), message)
+        return original(model_admin, request, for_log(obj), message)
 
     @around(admin.ModelAdmin, "log_deletions")
     def log_deletions(original: Any, model_admin: Any, request: Any, queryset: Any) -> Any:
-        return original(model_admin, request, list(map(_for_log, queryset)))
+        return original(model_admin, request, list(map(for_log, queryset)))
 
     @around(admin.ModelAdmin, "construct_change_message")
     def describe(original: Any, model_admin: Any, request: Any, form: Any, formsets: Any, add: bool = False) -> Any:
@@ -82,7 +65,7 @@ def _hide_names() -> None:
         names: Dict[str, str] = {}
         for formset in formsets or ():
             rows = [*formset.new_objects, *formset.deleted_objects, *(row for row, _ in formset.changed_objects)]
-            names |= {str(row): str(_for_log(row)) for row in rows}
+            names |= {str(row): str(for_log(row)) for row in rows}
 
         message = original(model_admin, request, form, formsets, add)
         for details in (details for change in message for details in change.values() if "object" in details):

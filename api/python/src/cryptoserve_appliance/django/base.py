@@ -158,7 +158,7 @@ class EncryptedField(ColumnOptions, models.Field):  # type: ignore[misc]
         """Returns the blind index of each canonical text."""
         index = self.index_field
         assert index is not None
-        return _run(column_values.index_job(index.key, index.version, str(self.column_name)), texts)
+        return index.compute(texts)
 
     def get_db_prep_value(self, value: Any, connection: Any, prepared: bool = False) -> Any:
         if isinstance(value, Stored):
@@ -227,6 +227,22 @@ class BlindIndexField(models.CharField):  # type: ignore[misc]
         """The encrypted field. It can be missing between two operations of a migration."""
         siblings = self.model._meta.local_fields
         return next((f for f in siblings if isinstance(f, EncryptedField) and f.name == self.source), None)
+
+    def compute(self, texts: Sequence[str]) -> List[str]:
+        """Returns the index of each canonical text of the encrypted field."""
+        source = self.source_field
+        assert source is not None
+        return _run(column_values.index_job(self.key, self.version, str(source.column_name)), texts)
+
+
+def source_of(field: Any) -> Optional[EncryptedField]:
+    """Returns the encrypted field of a blind index, and None for any other field."""
+    return field.source_field if isinstance(field, BlindIndexField) else None
+
+
+def index_sources(model: Any) -> Dict[BlindIndexField, EncryptedField]:
+    """Returns the encrypted field of each of a model's blind indexes, including inherited ones."""
+    return {field: source for field in model._meta.fields if (source := source_of(field))}
 
 
 def encrypted_fields(model: Any) -> List[EncryptedField]:

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import weakref
-from typing import Any, Iterator, List, Set
+from typing import Any, Iterator, List, Optional, Set
 
 from django.apps import apps
 from django.core import checks
-from django.db import DEFAULT_DB_ALIAS
+from django.db import connections, router
 from django.db.models import F, Q
 from django.db.models.sql.query import Query
 
 from ..column_values import EncryptedColumnError
-from . import admin_hooks
 from .base import BlindIndexField, EncryptedField, encrypted_fields, is_historical
+from .introspection import field_at
 
 _USE_INDEX = "declare it on a BlindIndexField of the field instead"
 _valid: weakref.WeakSet[Any] = weakref.WeakSet()
@@ -41,10 +41,14 @@ def _field_errors(field: EncryptedField) -> Iterator[Any]:
     if is_indexed and not field.converting:
         yield _error(field, 3, "a unique constraint or database index has no effect on ciphertext", _USE_INDEX)
 
+
+def _relation_errors(field: Any) -> Iterator[Any]:
+    """Rejects relations to an encrypted field or a blind index, whose attributes do not hold the stored value."""
     for relation in field.model._meta.get_fields(include_hidden=True):
         is_incoming = relation.auto_created and not relation.concrete
         if is_incoming and field in getattr(relation.field, "foreign_related_fields", ()):
-            yield _error(field, 4, f"{relation.field} cannot refer to an encrypted field", "refer to the primary key")
+            problem = f"{relation.field} cannot refer to an encrypted field or a blind index"
+            yield _error(field, 4, problem, "refer to the primary key")
 
 
 def _index_errors(index: BlindIndexField) -> Iterator[Any]:
@@ -56,6 +60,13 @@ def _index_errors(index: BlindIndexField) -> Iterator[Any]:
         yield _error(index, 6, f"the type {source.codec.name} cannot have a blind index", "remove the index")
     elif source.index_field is not index:
         yield _error(index, 6, f"{source.name} already has a blind index", "remove one of the indexes")
+
+
+def _database_of(model: Any) -> Optional[str]:
+    """Returns a configured database, preferably one with the model's table. DATABASES["default"] can be empty."""
+    configured = [alias for alias in connections if connections[alias].vendor != "unknown"]
+    with_table = [alias for alias in configured if router.allow_migrate_model(alias, model)]
+    return next(iter(with_table or configured), None)
 
 
 def _expression_errors(model: Any) -> Iterator[Any]:
@@ -75,7 +86,8 @@ def _expression_errors(model: Any) -> Iterator[Any]:
         query = Query(model, alias_cols=False)
         try:
             resolved = query.build_where(part) if isinstance(part, Q) else part.resolve_expression(query)
-            query.get_compiler(DEFAULT_DB_ALIAS).compile(resolved)
+            if database := _database_of(model):
+                query.get_compiler(database).compile(resolved)
         except EncryptedColumnError:
             yield _error(model, 7, f"{name} needs the plaintext of an encrypted field", "check this in Python")
 
@@ -85,6 +97,10 @@ def _storage_errors(model: Any) -> Iterator[Any]:
     for field in encrypted_fields(model):
         yield from _field_errors(field)
     yield from _expression_errors(model)
+
+    for field in model._meta.local_fields:
+        if isinstance(field, (EncryptedField, BlindIndexField)):
+            yield from _relation_errors(field)
 
     if not is_historical(model):  # a migration changes a field and its index in separate operations
         for field in model._meta.local_fields:
@@ -97,7 +113,7 @@ def _query_errors(model: Any) -> Iterator[Any]:
     meta = model._meta
     latest = [meta.get_latest_by] if isinstance(meta.get_latest_by, str) else meta.get_latest_by or ()
     for name in (*meta.ordering, *latest):
-        field = admin_hooks.field_at(model, name)
+        field = field_at(model, name)
         if isinstance(field, EncryptedField):
             yield _error(model, 8, f"the encrypted field {field.name} cannot order rows", "order by another field")
 

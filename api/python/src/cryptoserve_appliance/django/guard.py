@@ -15,7 +15,7 @@ from django.db.models.sql.compiler import SQLCompiler
 from django.db.models.sql.query import Query
 
 from .hooks import around
-from .lookups import EncryptedCol, misuse, stored_column
+from .lookups import EncryptedCol, misplaced, misuse, stored_column
 
 _INDIRECT = (Ref, Query, Subquery)
 _unguarded_compile = SQLCompiler.compile
@@ -37,8 +37,13 @@ def _field_of(node: Any) -> Any:
 @around(SQLCompiler, "compile")
 def _compile(original: Any, compiler: Any, node: Any) -> Any:
     if isinstance(node, _INDIRECT) and (field := _field_of(node)):
-        raise misuse(field, "in an ordering, grouping, function or comparison")
+        raise misplaced(field)
     return original(compiler, node)
+
+
+def _has_template(node: Any) -> bool:
+    """Whether a subquery is wrapped in SQL of the caller's. Django 5.2 keeps that argument in ``extra``."""
+    return isinstance(node, Subquery) and node.extra.get("template", node.template) != Subquery.template
 
 
 def _compile_selected(compiler: Any, node: Any) -> Any:
@@ -48,7 +53,7 @@ def _compile_selected(compiler: Any, node: Any) -> Any:
 
     field = _field_of(node) if type(node) in (Query, Subquery) else None
     keeps_type = field is not None and node.output_field is field  # otherwise the result would not be decrypted
-    if keeps_type and getattr(node, "template", Subquery.template) == Subquery.template:
+    if keeps_type and not _has_template(node):
         return _unguarded_compile(compiler, node)
     return compiler.compile(node)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import inspect
 from contextvars import ContextVar
 from typing import Any, Callable, Iterator, TypeVar
 
@@ -19,14 +20,19 @@ creating_table: ContextVar[bool] = ContextVar("creating_table", default=False)
 def around(owner: Any, name: str) -> Callable[[Hook], Hook]:
     """Replaces a method by a function that takes the original method, followed by its arguments.
 
-    If a Django release lacks the method, the import fails, so a guard is never missing silently.
+    If a Django release lacks the method, the import fails, so a guard is never missing silently. The function receives
+    keyword arguments by position, up to the first omitted parameter, so only optional ones need Django's names.
     """
 
     def install(hook: Hook) -> Hook:
         original = getattr(owner, name)
+        signature = inspect.signature(original)
 
         @functools.wraps(original)
         def method(*args: Any, **kwargs: Any) -> Any:
+            if kwargs:
+                bound = signature.bind(*args, **kwargs)
+                args, kwargs = bound.args, bound.kwargs
             return hook(original, *args, **kwargs)
 
         setattr(owner, name, method)

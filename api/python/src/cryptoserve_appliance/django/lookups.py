@@ -20,6 +20,11 @@ def misuse(field: Any, what: str) -> EncryptedColumnError:
     )
 
 
+def misplaced(field: Any) -> EncryptedColumnError:
+    """Returns the error for a stored value outside the positions that are known to be safe."""
+    return misuse(field, "in an ordering, grouping, function or comparison")
+
+
 def stored_column(alias: Any, field: Any) -> Any:
     """Returns an unguarded reference to the stored text of a column."""
     return Col(alias, field, TEXT)
@@ -29,7 +34,7 @@ class EncryptedCol(Col):  # type: ignore[misc]
     """A reference to an encrypted column. It has no SQL, so each safe position must replace it by stored_column."""
 
     def as_sql(self, compiler: Any, connection: Any) -> NoReturn:
-        raise misuse(self.target, "in an ordering, grouping, function or comparison")
+        raise misplaced(self.target)
 
 
 class _Search(Lookup):  # type: ignore[misc]

@@ -1,23 +1,16 @@
-"""Makes migrations encrypt the default of a new column, and rejects those that would leave rows unreadable."""
+"""Makes migrations encrypt defaults and fill blind indexes, and rejects those that do not fit the existing rows."""
 
 from __future__ import annotations
 
-from typing import Any, Dict, Optional, Tuple
+from typing import Any, Optional, Tuple
 
 from django.db import migrations
 from django.db.backends.base.schema import BaseDatabaseSchemaEditor
 
-from ..column_values import EncryptedColumnError
-from . import checks, hooks
-from .base import EncryptedField, encrypted_fields
+from ..column_values import SEARCH_PLAINTEXT, EncryptedColumnError
+from . import checks, hooks, stored_rows
+from .base import BlindIndexField, EncryptedField, encrypted_fields, source_of
 from .hooks import around
-
-Defaults = Dict[Tuple[str, str], Tuple[str, str]]  # the canonical text and its stored form, by table and column
-
-
-def _defaults(editor: Any) -> Defaults:
-    """Returns the defaults that a migration has written to existing rows."""
-    return vars(editor).setdefault("_encrypted_defaults", {})  # type: ignore[no-any-return]
 
 
 @around(BaseDatabaseSchemaEditor, "effective_default")
@@ -33,21 +26,6 @@ def _effective_default(original: Any, editor: Any, field: Any) -> Any:
         text = field.text_of(value)
         field.migration_default = text, field.stored_forms([text])[0]
     return field.migration_default[1]
-
-
-def _index_defaults(editor: Any, model: Any) -> None:
-    """Gives the rows that received a default its blind index, once both columns exist."""
-    for field in encrypted_fields(model):
-        place = model._meta.db_table, field.column
-        if field.migration_default is not None:
-            _defaults(editor)[place], field.migration_default = field.migration_default, None
-        if field.index_field is None or place not in _defaults(editor):
-            continue
-
-        text, stored = _defaults(editor).pop(place)
-        table, column, index = map(editor.quote_name, (*place, field.index_field.column))
-        statement = f"UPDATE {table} SET {index} = %s WHERE {column} = %s AND {index} IS NULL"
-        editor.execute(statement, [field.indexes_of([text])[0], stored])
 
 
 @around(BaseDatabaseSchemaEditor, "create_model")
@@ -84,19 +62,70 @@ def _obstacle(old: Any, new: Any) -> Optional[Tuple[str, str]]:
     return None
 
 
+def _searches_index(field: Any) -> bool:
+    return isinstance(field, EncryptedField) and field.converting != SEARCH_PLAINTEXT
+
+
+def _missing_backfill(database: Any, old: Any, new: Any) -> Optional[Tuple[str, str]]:
+    """Returns why the rows are not ready for another conversion phase or binding, and the fix."""
+    backfill = f"run 'manage.py cryptoserve_backfill {old}'"
+    decrypt = f"""deploy converting="search-index", and run 'manage.py cryptoserve_backfill {old} --decrypt'"""
+
+    stops_decrypting = isinstance(old, EncryptedField) and not isinstance(new, EncryptedField)
+    stops_searching_index = _searches_index(old) and not _searches_index(new)
+    if (stops_decrypting or stops_searching_index) and stored_rows.has_ciphertext(database, old):
+        return "some rows hold ciphertext", decrypt
+    if stops_decrypting:
+        return None
+
+    if isinstance(old, EncryptedField):
+        if new.strict and not old.strict and stored_rows.has_plaintext(database, old):
+            return "some rows hold plaintext", f"deploy strict=False, and {backfill}"
+        if old.converting and old.encoding() != new.encoding() and stored_rows.has_unreadable(database, old, new):
+            return "some rows have another context, binding or associated data", decrypt
+        if old.migrating and not new.migrating and stored_rows.has_unreadable(database, old, new):
+            return "some rows have the other binding", f"deploy the new binding with migrating=True, and {backfill}"
+
+    starts_searching_index = _searches_index(new) and not _searches_index(old) and new.index_field
+    if starts_searching_index and stored_rows.has_outdated_index(database, old, new.index_field):
+        return "its blind index is missing or outdated", f'deploy converting="search-plaintext", and {backfill}'
+    return None
+
+
 def _check_change(editor: Any, old: Any, new: Any) -> None:
     """Rejects a change that would make existing values unreadable, or hide them from searches."""
-    if not isinstance(old, EncryptedField) and not isinstance(new, EncryptedField):
+    is_encrypted = isinstance(old, EncryptedField) or isinstance(new, EncryptedField)
+    if not is_encrypted or editor.collect_sql:  # sqlmigrate cannot expect the table to exist
         return
 
     obstacle = _obstacle(old, new)
-    if obstacle is None or editor.collect_sql:  # sqlmigrate cannot expect the table to exist
+    values = old.model._base_manager.using(editor.connection.alias).filter(**{f"{old.name}__isnull": False})
+    if obstacle is not None and not values.exists():
         return
 
-    rows = old.model._base_manager.using(editor.connection.alias)
-    if rows.filter(**{f"{old.name}__isnull": False}).exists():
+    obstacle = obstacle or _missing_backfill(editor.connection, old, new)
+    if obstacle is not None:
         problem, fix = obstacle
         raise EncryptedColumnError(f"this migration cannot change {old}, because {problem}", hint=fix)
+
+
+def _index_inputs(index: Any) -> Optional[Tuple[Any, ...]]:
+    """Returns what a blind index's values depend on. A column that stops being nullable receives a default."""
+    source = source_of(index)
+    return None if source is None else (index.key, index.version, source.column_name, source.null)
+
+
+def _fill_index(editor: Any, old: Any, new: BlindIndexField) -> None:
+    """Fills a new or changed index that searches rely on. While the plaintext is searched, the backfill does that."""
+    if not _searches_index(new.source_field) or _index_inputs(old) == _index_inputs(new):
+        return
+
+    if editor.collect_sql:
+        editor.collected_sql.append(
+            f"-- SQL cannot fill {new}; run 'manage.py cryptoserve_backfill {new.source_field}'"
+        )
+    else:
+        stored_rows.fill_index(editor.connection, new)
 
 
 def _by_name(state: Any, app_label: str, *names: str) -> Any:
@@ -120,17 +149,23 @@ def _migrate(original: Any, operation: Any, app_label: str, editor: Any, before:
 
     checks.require_valid(new_model)
 
-    successors = {field.name: field for field in new_model._meta.local_fields}
+    predecessors = {field.name: field for field in old_model._meta.local_fields}
     renamed = {}
     if isinstance(operation, migrations.RenameField):
         renamed = {operation.old_name: operation.new_name, operation.new_name: operation.old_name}
-    for old in old_model._meta.local_fields:
-        new = successors.get(renamed.get(old.name, old.name))
-        if new is not None:
+    changes = [(predecessors.get(renamed.get(new.name, new.name)), new) for new in new_model._meta.local_fields]
+
+    for old, new in changes:
+        if old is not None:
             _check_change(editor, old, new)
 
     original(operation, app_label, editor, before, after)
-    _index_defaults(editor, new_model)
+
+    for old, new in changes:
+        if isinstance(new, EncryptedField):
+            new.migration_default = None
+        elif isinstance(new, BlindIndexField):
+            _fill_index(editor, old, new)
 
 
 for _operation in (

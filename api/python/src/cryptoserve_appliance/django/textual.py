@@ -6,10 +6,10 @@ The SQL is not parsed, so this catches mistakes only. A cursor bypasses the ORM,
 from __future__ import annotations
 
 import re
-from typing import Any, Iterable
+from typing import Any, Iterable, List
 
 from django.db.models.expressions import RawSQL
-from django.db.models.query import RawModelIterable
+from django.db.models.query import RawModelIterable, RawQuerySet
 from django.db.models.sql.where import ExtraWhere
 
 from ..column_values import EncryptedColumnError
@@ -19,7 +19,12 @@ from .hooks import around
 _STRING = re.compile(r"'[^']*'|%\(\w+\)s|%s")
 _NAME = re.compile(r"""(?:(\w+)["`]?\.["`]?)?(\w+)\b(?!\()""")  # a qualifier and a name, unless that is a function
 _FROM = re.compile(r"\bfrom\b", re.IGNORECASE)
+_STAR = re.compile(r"""(?:(\w+)["`]?\.)?(?<!\()\*""")  # with its qualifier, and not that of COUNT(*)
 _WHOLE_ITEM = re.compile(r"""(?:\bselect|,)\s*(?:["`]?\w+["`]?\.)?["`]?(\w+)["`]?\s*(?=,|$)""", re.IGNORECASE)
+
+
+def _tables_of(model: Any) -> List[str]:
+    return [owner._meta.db_table.lower() for owner in (model, *model._meta.all_parents)]
 
 
 def _check(sql: str, model: Any, tables: Iterable[str]) -> None:
@@ -30,8 +35,7 @@ def _check(sql: str, model: Any, tables: Iterable[str]) -> None:
     models = {other._meta.db_table.lower(): other for other in model._meta.apps.get_models()}
     names = _NAME.findall(_STRING.sub(" ", sql).lower())
 
-    own = [owner._meta.db_table for owner in (model, *model._meta.all_parents)]
-    used = {table.lower() for table in (*own, *tables)} | {name for _, name in names}
+    used = {table.lower() for table in (*_tables_of(model), *tables)} | {name for _, name in names}
     for qualifier, name in names:
         candidates = {qualifier} if qualifier in models else used & models.keys()
         for field in (field for table in candidates for field in encrypted_fields(models[table])):
@@ -70,3 +74,24 @@ def _raw(original: Any, iterable: Any) -> Any:
 
     _check(" ".join([computed, *rest]), queryset.model, ())
     return original(iterable)
+
+
+@around(RawQuerySet, "resolve_model_init_order")
+def _raw_columns(original: Any, queryset: Any) -> Any:
+    """Rejects another table's encrypted column that a star has selected. Only the result has the column's name."""
+    sql = _STRING.sub(" ", str(queryset.raw_query)).lower()
+    own = _tables_of(queryset.model)
+    aliases = [alias for table in own for alias in re.findall(rf"\b{re.escape(table)}\W?\s+(?:as\s+)?\W?(\w+)", sql)]
+    if set(_STAR.findall(sql)) <= {*own, *aliases}:
+        return original(queryset)
+
+    other_tables = {name for _, name in _NAME.findall(sql)} - set(own)
+    others = [model for model in queryset.model._meta.apps.get_models() if _tables_of(model)[0] in other_tables]
+    columns = {column.lower() for column in queryset.query.get_columns()}
+    for field in (field for model in others for field in encrypted_fields(model)):
+        if field.column.lower() in columns:
+            raise EncryptedColumnError(
+                f"raw() cannot select the encrypted field {field} for another model",
+                hint="qualify the * with the model's own table, and list any other columns",
+            )
+    return original(queryset)

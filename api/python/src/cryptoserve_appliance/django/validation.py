@@ -7,26 +7,35 @@ from typing import Any, Iterable, Optional, Set, Tuple
 
 from django.db.models import Model, UniqueConstraint, Value
 
-from .base import BlindIndexField
+from .base import index_sources
 from .hooks import around
 
 
 def _by_source(model: Any, names: Iterable[str]) -> Tuple[str, ...]:
     """Replaces the name of each blind index by that of its encrypted field."""
-    sources = {field.name: field.source for field in model._meta.fields if isinstance(field, BlindIndexField)}
+    sources = {index.name: source.name for index, source in index_sources(model).items()}
     return tuple(sources.get(name, name) for name in names)
+
+
+def _excluded(row: Any, exclude: Optional[Set[str]]) -> Set[str]:
+    """Excludes a blind index from validation only with its encrypted field. A form excludes all that it lacks."""
+    given = set(exclude or ())
+    sources = index_sources(row)
+    with_source = {index.name for index, source in sources.items() if source.name in given}
+    return (given - {index.name for index in sources}) | with_source
+
+
+@around(Model, "validate_constraints")
+def _validate_constraints(original: Any, row: Any, exclude: Optional[Set[str]] = None) -> Any:
+    return original(row, _excluded(row, exclude))
 
 
 @around(Model, "_get_unique_checks")
 def _get_unique_checks(original: Any, row: Any, exclude: Optional[Set[str]] = None, *args: Any, **kwargs: Any) -> Any:
-    indexes = [field for field in row._meta.fields if isinstance(field, BlindIndexField)]
-    if not indexes:
+    if not index_sources(row):
         return original(row, exclude, *args, **kwargs)
 
-    excluded = set(exclude or ()) - {index.name for index in indexes}
-    excluded |= {index.name for index in indexes if index.source in excluded}
-
-    unique_checks, date_checks = original(row, excluded, *args, **kwargs)
+    unique_checks, date_checks = original(row, _excluded(row, exclude), *args, **kwargs)
     return list(dict.fromkeys((model, _by_source(model, names)) for model, names in unique_checks)), date_checks
 
 
@@ -43,9 +52,8 @@ def _validate(original: Any, constraint: Any, model: Any, *args: Any, **kwargs: 
 def _get_field_expression_map(original: Any, row: Any, *args: Any, **kwargs: Any) -> Any:
     """Gives the expressions in a constraint the indexes that saving the row would write."""
     values = original(row, *args, **kwargs)
-    for index in row._meta.fields:
-        source = index.source_field if isinstance(index, BlindIndexField) else None
-        if source is None or index.name not in values:
+    for index, source in index_sources(row).items():
+        if index.name not in values:
             continue
 
         if source.name not in values:  # its value is invalid or not part of the form

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Tuple
+from typing import Any, Callable, Dict, FrozenSet, Iterator, List, Optional, Sequence, Tuple
 
 from django.db.models import Case, JSONField, Lookup, Model, Value, When
 from django.db.models.expressions import Col, ColPairs
@@ -11,21 +11,18 @@ from django.db.models.sql.compiler import SQLInsertCompiler, SQLUpdateCompiler
 
 from ..column_values import SEARCH_PLAINTEXT, EncryptedColumnError
 from . import checks
-from .base import BlindIndexField, EncryptedField, Stored
+from .base import EncryptedField, Stored, index_sources, source_of
 from .hooks import around
 from .lookups import TEXT, EncryptedCol, misuse, stored_column
 
 Assignment = Tuple[Any, Any, Any]  # Django's field, model and value
 Texts = List[Optional[str]]
-
-
-def _source_of(field: Any) -> Optional[EncryptedField]:
-    return field.source_field if isinstance(field, BlindIndexField) else None
+Path = Tuple[int, ...]  # a value's branch in each enclosing Case, where the default is the last
 
 
 def _reject_lone_index(written: Sequence[Any]) -> None:
     for field in written:
-        source = _source_of(field)
+        source = source_of(field)
         if source is not None and source not in written:
             raise EncryptedColumnError(
                 f"the blind index {field} cannot be written alone", hint=f"write {source.name}, which also sets it"
@@ -110,31 +107,50 @@ def _is_repeatable(condition: Any) -> bool:
     return True
 
 
-def _rewrite(field: EncryptedField, column: Any, value: Any, literal: Callable[[Any], Any]) -> Any:
-    """Returns the expression that sets the field's column or its index column. ``literal`` maps each Python value."""
-    if isinstance(value, EncryptedCol) and value.target == field:
+def _is_case(value: Any) -> bool:
+    return type(value) is Case and all(type(case) is When and _is_repeatable(case.condition) for case in value.cases)
+
+
+def _is_own_column(field: EncryptedField, value: Any) -> bool:
+    return isinstance(value, EncryptedCol) and value.target == field
+
+
+def _uncast(field: EncryptedField, value: Any) -> Any:
+    """Removes the cast to the field's type that bulk_update adds on PostgreSQL."""
+    while type(value) is Cast and value.output_field == field:
+        (value,) = value.get_source_expressions()
+    return value
+
+
+def _texts_in(field: EncryptedField, value: Any, path: Path = ()) -> Dict[Path, Optional[str]]:
+    """Returns the text of each Python value in an assigned expression, or rejects the expression."""
+    value = _uncast(field, value)
+    if _is_own_column(field, value):
+        return {}
+    if not _is_case(value):
+        return {path: _text_of(field, value)}
+
+    texts: Dict[Path, Optional[str]] = {}
+    for number, result in enumerate([*(case.result for case in value.cases), value.default]):
+        texts |= _texts_in(field, result, (*path, number))
+    return texts
+
+
+def _rewrite(field: EncryptedField, column: Any, value: Any, stored: Dict[Path, Optional[str]], path: Path = ()) -> Any:
+    """Returns the expression that sets the field's column or its index column, given what replaces each value."""
+    value = _uncast(field, value)
+    if path in stored:
+        return Value(stored[path], TEXT)
+    if _is_own_column(field, value):
         return stored_column(value.alias, column)
 
-    if type(value) is Cast and value.output_field == field:  # bulk_update on PostgreSQL
-        return _rewrite(field, column, value.get_source_expressions()[0], literal)
-
-    if type(value) is Case and all(type(case) is When and _is_repeatable(case.condition) for case in value.cases):
-        rewritten = value.copy()
-        rewritten.cases = [case.copy() for case in value.cases]
-        for case in rewritten.cases:
-            case.result = _rewrite(field, column, case.result, literal)
-        rewritten.default = _rewrite(field, column, value.default, literal)
-        rewritten.output_field = TEXT
-        return rewritten
-
-    return Value(literal(value), TEXT)
-
-
-def _texts_in(field: EncryptedField, value: Any) -> Texts:
-    """Returns the texts of the Python values in an assigned expression, or rejects the expression."""
-    texts: Texts = []
-    _rewrite(field, field, value, lambda literal: texts.append(_text_of(field, literal)))
-    return texts
+    rewritten = value.copy()
+    rewritten.cases = [case.copy() for case in value.cases]
+    for number, case in enumerate(rewritten.cases):
+        case.result = _rewrite(field, column, case.result, stored, (*path, number))
+    rewritten.default = _rewrite(field, column, value.default, stored, (*path, len(value.cases)))
+    rewritten.output_field = TEXT
+    return rewritten
 
 
 def _encrypted_assignments(query: Any) -> Dict[EncryptedField, Any]:
@@ -163,10 +179,11 @@ def _update(original: Any, compiler: Any) -> Any:
     assignments: List[Assignment] = []
     for field, model, value in given:
         if field in assigned:
-            value = assigned[field]
-            for column, results in _convert(field, _texts_in(field, value)).items():
-                assignments.append((column, model, _rewrite(field, column, value, lambda _: next(results))))
-        elif _source_of(field) is None:
+            texts = _texts_in(field, assigned[field])
+            for column, results in _convert(field, list(texts.values())).items():
+                stored = dict(zip(texts, results))
+                assignments.append((column, model, _rewrite(field, column, assigned[field], stored)))
+        elif source_of(field) is None:
             assignments.append((field, model, value))
 
     query.values = assignments
@@ -176,15 +193,27 @@ def _update(original: Any, compiler: Any) -> Any:
         query.values = given
 
 
-@around(Model, "_do_update")
+@around(Model, "save_base")
 def _save(
-    original: Any, row: Any, base_qs: Any, using: str, pk_val: Any, values: Any, *args: Any, **kwargs: Any
+    original: Any,
+    row: Any,
+    raw: bool = False,
+    force_insert: Any = False,
+    force_update: bool = False,
+    using: Optional[str] = None,
+    update_fields: Any = None,
 ) -> Any:
-    """Leaves out the index of a deferred field, because save() writes all fields that are loaded."""
+    """Leaves out the index of a deferred field, which save() lists as loaded. A receiver may load the field later."""
+    if update_fields:
+        update_fields = _without_unchanged_indexes(row, frozenset(update_fields))
+    return original(row, raw, force_insert, force_update, using, update_fields)
 
-    def is_unchanged(field: Any) -> bool:
-        source = _source_of(field)
-        return source is not None and source.attname not in vars(row)
 
-    written = [assignment for assignment in values if not is_unchanged(assignment[0])]
-    return original(row, base_qs, using, pk_val, written, *args, **kwargs)
+def _without_unchanged_indexes(row: Any, names: FrozenSet[str]) -> Optional[FrozenSet[str]]:
+    unchanged = {index.attname for index, source in index_sources(row).items() if source.attname not in vars(row)}
+    loaded = {field.attname for field in row._meta.fields if field.attname in vars(row)}
+    loaded -= {field.attname for field in row._meta.pk_fields}
+
+    if names == loaded and loaded <= unchanged:  # Django saves the whole row if no field is loaded
+        return None
+    return (names - unchanged) or names  # the UPDATE rejects an index that the caller listed alone
