@@ -84,6 +84,8 @@ def connection(request, application, monkeypatch):
     """The connection that every query is routed to, with the client configured."""
     if request.param == "postgresql":
         connections["postgresql"].settings_dict["HOST"] = request.getfixturevalue("postgres")
+        with connections["postgresql"].cursor() as cursor:  # other modules leave their tables in the shared server
+            cursor.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
     monkeypatch.setattr(Router, "alias", request.param)
     yield connections[request.param]
     connections[request.param].close()
