@@ -12,10 +12,11 @@ from .conftest import PROGRAMS, ROOT
 MANUAL = (ROOT / "appliance/docs/develop/django.md").read_text()
 # Each example starts with a comment that names its file.
 EXAMPLES = dict(re.findall(r"^```\w+\n# (\S+)\n(.*?)^```", MANUAL, re.DOTALL | re.MULTILINE))
+FIRST_FILES = ["shop/settings.py", "clinic/models.py", "clinic/tests.py"]
 
 
 class Project:
-    """The result of 'django-admin startproject shop', with the manual's settings and its application clinic."""
+    """The result of startproject and startapp, with the manual's first examples appended to their files."""
 
     def __init__(self, directory: Path, environ: Dict[str, str]) -> None:
         self.directory = directory / "project"
@@ -25,9 +26,9 @@ class Project:
         self.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each process would spend seconds on compiling Django
 
         self.python("-m", "django", "startproject", "shop", ".")
-        self.add_settings(EXAMPLES["shop/settings.py"])
-        self.add_application("clinic")
-        self.copy_examples("clinic/models.py")
+        self.python("manage.py", "startapp", "clinic")
+        for name in FIRST_FILES:
+            self.append(name, EXAMPLES[name])
 
     def write(self, name: str, text: str) -> None:
         (self.directory / name).write_text(text)
@@ -36,18 +37,21 @@ class Project:
         for name in names:
             self.write(name, EXAMPLES[name])
 
+    def append(self, name: str, text: str) -> None:
+        with open(self.directory / name, "a") as file:
+            file.write(text)
+
     def add_settings(self, text: str) -> None:
-        with open(self.directory / "shop/settings.py", "a") as settings:
-            settings.write(text)
+        self.append("shop/settings.py", text)
 
     def add_application(self, name: str) -> None:
         (self.directory / name / "migrations").mkdir(parents=True)
         self.write(f"{name}/__init__.py", "")
         self.write(f"{name}/migrations/__init__.py", "")
 
-    def python(self, *arguments: str) -> str:
-        """Runs a program that must succeed, and returns all its output."""
+    def python(self, *arguments: str, status: int = 0) -> str:
+        """Runs a program that must exit with a status, and returns all its output."""
         options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
         done = subprocess.run([sys.executable, *arguments], cwd=self.directory, env=self.environ, **options)
-        assert done.returncode == 0, done.stdout
+        assert done.returncode == status, done.stdout
         return done.stdout

@@ -7,12 +7,14 @@ import shlex
 import uuid
 
 import pytest
+import sqlalchemy
 from django.core.management import CommandError, call_command
 from django.db import models, transaction
 from django.test import modify_settings, override_settings
 
-from cryptoserve_appliance import calls
+from cryptoserve_appliance import AuthorizationError, calls, fields
 from cryptoserve_appliance import django as encrypted
+from cryptoserve_appliance.django import rewrites
 
 from .conftest import PROGRAMS, Node
 from .databases import TRANSACTIONAL, on
@@ -24,9 +26,9 @@ EMAILS = [f"user{n}@example.com" for n in range(ROWS)]
 NOON = datetime.datetime(2020, 1, 1, 12, tzinfo=datetime.timezone.utc)
 
 
-def model(name, table, base=models.Model, **fields):
+def model(name, table, base=models.Model, **members):
     meta = type("Meta", (), {"app_label": "tests", "db_table": table})
-    return type(name, (base,), {"__module__": __name__, "Meta": meta, **fields})
+    return type(name, (base,), {"__module__": __name__, "Meta": meta, **members})
 
 
 def email(**options):
@@ -69,6 +71,13 @@ Patient = model(
     note=encrypted.EncryptedTextField("user-pii", strict=False),
 )
 Archived = model("Archived", '"Old"."people"', **email(strict=False))
+Ungranted = model("Ungranted", "people", email=encrypted.EncryptedTextField("health-records", db_column="E-mail"))
+Keyless = model(
+    "Keyless",
+    "people",
+    email=encrypted.EncryptedTextField("user-pii", db_column="E-mail"),
+    email_index=encrypted.BlindIndexField("email", key="missing-index", db_column="Index"),
+)
 
 
 class Router:
@@ -189,6 +198,45 @@ def test_sibling_shows_a_foreign_credential(memory):
         encrypted.configure(client)
         assert re.search("did not start in cluster .*: in the column born", failure("backfill", "tests.Patient.note"))
         assert count("tests.Patient.note") == {"plaintext": 1}
+
+
+@pytest.mark.parametrize("command", ["rewrap", "count"])
+def test_a_missing_grant_is_named(memory, command):
+    assert "'cryptoserve app grant APPLICATION health-records --add'" in failure(command, "tests.Ungranted.email")
+
+
+def test_a_missing_index_key_is_named(memory):
+    with pytest.raises(encrypted.EncryptedColumnError, match="people.E-mail.*'cryptoserve key create missing-index "):
+        Keyless.objects.create(email=EMAILS[0])
+
+
+def test_errors_are_those_of_sqlalchemy(memory, node, crypto):
+    with node.client() as granted:
+        encrypted.configure(granted)
+        Ungranted.objects.create(email=EMAILS[0])
+    encrypted.configure(crypto)
+
+    column = rewrites.column_of(Ungranted._meta.get_field("email"), memory)
+    with rewrites.engine_of(memory) as engine, engine.connect() as sql:
+        for read in Ungranted.objects.get, lambda: sql.execute(sqlalchemy.select(column)).all():
+            with pytest.raises(AuthorizationError):
+                read()
+
+        insert = column.table.insert().values({"id": 2, column: "new"})
+        for write in lambda: Ungranted.objects.create(email="new"), lambda: sql.execute(insert):
+            with pytest.raises(encrypted.EncryptedColumnError) as raised:
+                write()
+            assert isinstance(raised.value.orig, AuthorizationError)
+
+
+def test_first_use_registers_with_the_login(memory, monkeypatch):
+    monkeypatch.setattr(fields, "_clients", [])
+    with override_settings(SETTINGS_MODULE="clinic.settings.local"):
+        Person.objects.create(email=EMAILS[0])
+        assert fields.call(calls.read_current_application())["application"]["name"] == "clinic"
+
+        fields._clients.clear()
+        assert Person.objects.get().email == EMAILS[0]
 
 
 def test_failed_rows_are_named(memory):

@@ -1,7 +1,11 @@
 """Encrypted fields in the rest of Django: batching, labels, forms, the admin, dumps and the system check."""
 
 import json
+import os
+import time
 from datetime import datetime
+from decimal import Decimal
+from unittest import mock
 
 import pytest
 from asgiref.sync import async_to_sync
@@ -20,6 +24,8 @@ from django.test.utils import isolate_apps
 from django.utils.functional import cached_property
 
 from cryptoserve_appliance import DecryptionError, fields, label, labels
+from cryptoserve_appliance import django as encrypted
+from cryptoserve_appliance.column_values import ColumnOptions
 from cryptoserve_appliance.django import BlindIndexField, EncryptedColumnError, EncryptedJSONField, EncryptedTextField
 from cryptoserve_appliance.django.checks import check_models
 from cryptoserve_appliance.protocol import Protocol
@@ -103,8 +109,34 @@ def test_a_read_rejects_plaintext_and_another_columns_value(site):
             Patient.objects.get(pk=102)
 
 
-@override_settings(USE_TZ=False, TIME_ZONE="Asia/Tokyo")
-def test_naive_datetimes(site):
+@pytest.fixture
+def naive_in_tokyo():
+    """Django would leave TZ set to its default zone, which changes the local time of all later tests."""
+    before = time.tzname
+    with mock.patch.dict(os.environ), override_settings(USE_TZ=False, TIME_ZONE="Asia/Tokyo"):
+        yield
+
+    time.tzset()
+    assert time.tzname == before
+
+
+def test_a_decimal_field_takes_a_float(site):
+    Patient.objects.create(fee=9.99)
+    assert Patient.objects.get(fee=9.99).fee == Decimal("9.99")
+
+
+def test_no_option_hides_an_attribute_of_django(connection):
+    options = ColumnOptions()
+    options.set_options("user-pii")
+    names = {name for name in dir(options) if not name.startswith("__")} | {"index_field", "migration_default"}
+
+    for kind in [getattr(encrypted, name) for name in encrypted.__all__ if name.endswith("Field")]:
+        plain = next(base for base in kind.__mro__ if base.__module__.startswith("django."))
+        own = {"source", "key", "version"} if kind is BlindIndexField else names
+        assert not own & set(dir(plain())), kind
+
+
+def test_naive_datetimes(site, naive_in_tokyo):
     Patient.objects.create(seen=datetime(2020, 1, 1, 9))
     assert Patient.objects.get(seen=datetime(2020, 1, 1, 9)).seen == datetime(2020, 1, 1, 9)
     assert Patient._meta.get_field("seen").read(stored(site, "seen")) == ["2020-01-01T00:00:00.000000Z"]

@@ -25,7 +25,8 @@ var foreignPrefixes = []string{
 	"testdata/rsaBITS.pem", // BITS is a placeholder
 
 	// The project in develop/django.md.
-	"accounts/", "clinic/tests.py", "shop/", "manage.py", "runtests.py", "tests.py", "TestCase",
+	"accounts/", "clinic/tests.py", "shop/", "manage.py", "tests.py", "TestCase",
+	"cryptoserve_appliance.django.testing.TestRunner",
 }
 
 // sourceExtensions mark a word as the name of a repository file. Users also have YAML, JSON and text files, so such a

@@ -13,6 +13,7 @@ from typing import Callable, Counter, Dict, NamedTuple, Optional
 from sqlalchemy import exc, util
 
 from . import calls, column_origin, fields, wire
+from .errors import explained
 from .sql_guard import EncryptedColumnError
 
 log = logging.getLogger("cryptoserve_appliance")
@@ -33,7 +34,7 @@ def await_message_keys(context: str) -> str:
     """Returns the ID of a context's active key version, once no application can write under another."""
     waited = 0
     while True:
-        detail = fields.call(calls.read_context(context))
+        detail = _read_context(context)
         remaining = _remaining(detail)
         if remaining <= 0:
             return detail["key_id"]
@@ -62,13 +63,24 @@ def count_settled(context: Optional[str], count: Callable[[], Tally]) -> Dict[st
         active |= {name: await_message_keys(name) for name in sorted(contexts - active.keys())}
 
     for name, key_id in active.items():
-        if fields.call(calls.read_context(name))["key_id"] != key_id:
+        if _read_context(name)["key_id"] != key_id:
             error = EncryptedColumnError(
                 f"the key of {name} was rotated during the count", hint="rewrap the column and count again"
             )
             error.retryable = True
             raise error
     return dict(tally.counts)
+
+
+def _read_context(name: str) -> wire.ContextDetail:
+    try:
+        return fields.call(calls.read_context(name))
+    except column_origin.NO_ACCESS as error:  # a node hides the contexts for which an application has no grant
+        raise explained(
+            error,
+            f"the context {name} does not exist, or the application has no grant for it",
+            f"check the credential, or ask an administrator to run 'cryptoserve app grant APPLICATION {name} --add'",
+        ) from None
 
 
 def _current_name(context: str, tally: Tally) -> str:

@@ -258,7 +258,8 @@ class ColumnOptions:
         if associated_data and (bound or migrating):
             raise ValueError("associated_data cannot be combined with bound or migrating")
 
-        self.context, self.associated_data = context, associated_data
+        self.context_name = context  # Django's DecimalField has an attribute named context
+        self.associated_data = associated_data
         self.bound, self.migrating = bound, migrating
         self.strict, self.converting = not reads_plaintext, converting
         self.column_name = self._given_name = column_name
@@ -289,7 +290,7 @@ class ColumnOptions:
 
     def encoding(self) -> Tuple[str, Optional[bytes]]:
         """Returns the context and the associated data of new values."""
-        return self.context, self._binding(self.bound)
+        return self.context_name, self._binding(self.bound)
 
     def value_job(self) -> Job:
         """Returns the job that gives a canonical text its stored form."""
@@ -331,7 +332,8 @@ class ColumnOptions:
 
         if self.migrating:
             failed = [p for p in sealed if isinstance(results[p], DecryptionError)]
-            other = fields.decrypt_all(self.context, self._binding(not self.bound), [str(stored[p]) for p in failed])
+            binding = self._binding(not self.bound)
+            other = fields.decrypt_all(self.context_name, binding, [str(stored[p]) for p in failed])
             for position, result in zip(failed, other):
                 results[position] = result
             outdated += failed

@@ -86,6 +86,15 @@ class EncryptedString(ColumnOptions, Encrypted):
         _install()
         super().__init__(length)
 
+    @property
+    def context_name(self) -> str:
+        """The attribute ``context``. SQLAlchemy expects an attribute for each argument of a type."""
+        return self.context
+
+    @context_name.setter
+    def context_name(self, name: str) -> None:
+        self.context: str = name
+
     def __repr__(self) -> str:
         options = ({"length": self.length} if self.length else {}) | self.given_options()
         given = "".join(f", {name}={value!r}" for name, value in options.items())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import json
 import time
 from email.utils import parsedate_to_datetime
@@ -353,6 +354,13 @@ def _advised(
     if has_advice and not isinstance(error, AuthenticationError):  # only the SDK knows its kind of credential
         error.args = (text,)
     return error
+
+
+def explained(error: CryptoServeError, subject: str, hint: str) -> CryptoServeError:
+    """Returns a copy of an error, with the subject and the fix that only the caller knows."""
+    result = copy.copy(error)
+    result.args = (f"{subject}: {str(error).removesuffix(f'; {error.hint}')}; {hint}",)
+    return result
 
 
 def _objects(value: object) -> List[Dict[str, object]]:

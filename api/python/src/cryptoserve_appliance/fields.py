@@ -17,7 +17,15 @@ from concurrent.futures import Future
 from typing import Any, Callable, Dict, List, NamedTuple, Optional, Sequence, Tuple, Union, cast
 
 from . import batches, calls, forms, nodes
-from .errors import CryptoServeError, DecryptionError, KeyStateError, MalformedRequestError
+from .errors import (
+    AuthorizationError,
+    CryptoServeError,
+    DecryptionError,
+    KeyStateError,
+    MalformedRequestError,
+    NotFoundError,
+    explained,
+)
 from .operations import Operations
 from .protocol import A, Steps
 from .request import Request
@@ -264,7 +272,15 @@ def index_all(key: str, version: int, column: str, values: Sequence[str]) -> Lis
         items, shared = _items("message", encoded, None), {"key": key, "version": version}
         return (yield from batches.send(operations.protocol, calls.mac_batch, shared, items, digest))
 
-    return _each(work, values)
+    try:
+        return _each(work, values)
+    except (AuthorizationError, NotFoundError) as error:  # a node does not reveal whether a key exists
+        raise explained(
+            error,
+            f"cannot use version {version} of the index key {key} for {column}",
+            f"if the key does not exist, run 'cryptoserve key create {key} --context CONTEXT --algorithm HMAC-SHA256'; "
+            "otherwise check its versions, and the application's grant for its context",
+        ) from None
 
 
 def only(results: List[Result]) -> str:

@@ -5,25 +5,14 @@ With a manifest or arguments, the whole run uses the test node. Otherwise only t
 
 from __future__ import annotations  # pytest 6 lacks some of the types
 
-import gc
-from typing import Any, Dict, Iterator, List, Optional
+from typing import Any, Dict, Iterator, Optional
 
 import pytest
 
-from . import service, testing
+from . import testing
 from .errors import CryptoServeError
 from .service import CryptoServe
 from .testing import Node
-
-# The variables that select a cluster or a credential for the SDKs, the CLI and the PKCS#11 module.
-_SELECTORS = (
-    "CRYPTOSERVE_SERVER",
-    "CRYPTOSERVE_CA",
-    "CRYPTOSERVE_TOKEN",
-    "CRYPTOSERVE_TOKEN_FILE",
-    "CRYPTOSERVE_SETUP",
-    "CRYPTOSERVE_PKCS11_CONFIG",
-)
 
 _nodes: Dict[pytest.Config, Node] = {}
 _patches: Dict[pytest.Item, pytest.MonkeyPatch] = {}
@@ -116,7 +105,7 @@ def _node(config: pytest.Config) -> Node:
 
 def _select(node: Node, patch: pytest.MonkeyPatch) -> None:
     """Points the environment to a node, and hides the developer's own cluster and credentials."""
-    for name in _SELECTORS:
+    for name in testing.SELECTORS:
         patch.delenv(name, raising=False)
 
     for name, value in node.environ.items():
@@ -131,16 +120,8 @@ def _uses_node(item: pytest.Item) -> bool:
     return bool(definitions and definitions[-1].func.__module__ == __name__)
 
 
-def _foreign_servers() -> List[str]:
-    """Returns the servers of this process's clients, except for test nodes."""
-    return sorted(service.servers_in_use() - testing.started_urls)
-
-
 def _fail_if_clients_point_elsewhere(config: pytest.Config) -> None:
-    if _foreign_servers():
-        gc.collect()  # a client that is no longer referenced cannot be used
-
-    servers = _foreign_servers()
+    servers = testing.foreign_servers()
     if not servers:
         return
 

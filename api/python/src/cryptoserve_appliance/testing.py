@@ -1,25 +1,43 @@
 """A development node for an application's tests. The module pytest_plugin wraps it in fixtures."""
 
+import gc
 import os
 import secrets
 import shutil
 import subprocess
 import tempfile
 from pathlib import Path
-from typing import Dict, Optional, Sequence, Set
+from typing import Dict, List, Optional, Sequence, Set
 
 from .errors import CryptoServeError
 from .files import Name
 from .output import save
 from .request import reject_empty
-from .service import Client, CryptoServe
+from .service import Client, CryptoServe, servers_in_use
 
 # A shell script that becomes the node, and stops it when standard input closes. That also happens if the test process
 # is killed.
 _SUPERVISE = 'exec 3<&0; { read -r _ <&3; kill $$; } >/dev/null 2>&1 & exec "$@" </dev/null 3<&-'
 _HOST = "127.0.0.1"
 
+# The variables that select a cluster or a credential for the SDKs, the CLI and the PKCS#11 module.
+SELECTORS = (
+    "CRYPTOSERVE_SERVER",
+    "CRYPTOSERVE_CA",
+    "CRYPTOSERVE_TOKEN",
+    "CRYPTOSERVE_TOKEN_FILE",
+    "CRYPTOSERVE_SETUP",
+    "CRYPTOSERVE_PKCS11_CONFIG",
+)
+
 started_urls: Set[str] = set()  # of every Node that this process has started
+
+
+def foreign_servers() -> List[str]:
+    """Returns the servers of this process's clients, except for test nodes."""
+    if servers_in_use() - started_urls:
+        gc.collect()  # a client that is no longer referenced cannot be used
+    return sorted(servers_in_use() - started_urls)
 
 
 class Node:

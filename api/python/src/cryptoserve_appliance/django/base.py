@@ -13,7 +13,7 @@ from django.db.models.query_utils import DeferredAttribute
 from .. import column_values, fields
 from ..column_values import ColumnOptions, EncryptedColumnError, Job
 from ..errors import CryptoServeError
-from . import admin_hooks, hooks, lookups
+from . import admin_hooks, client, hooks, lookups
 
 _OPTIONS = ("strict", "associated_data", "bound", "migrating", "column_name", "converting")
 
@@ -53,6 +53,8 @@ class _Attribute(DeferredAttribute):  # type: ignore[misc]
 def _run(job: Job, texts: Sequence[str]) -> List[str]:
     """Runs a job on all texts, or raises the first error."""
     try:
+        if texts:
+            client.ensure_configured()
         return [fields.only([result]) for result in column_values.compute(job, list(texts))]
     except CryptoServeError as cause:
         raise column_values.failure(cause) from cause
@@ -86,7 +88,7 @@ class EncryptedField(ColumnOptions, models.Field):  # type: ignore[misc]
 
     def deconstruct(self) -> Tuple[str, str, List[Any], Dict[str, Any]]:
         name, path, args, options = super().deconstruct()
-        return name, _public_path(path), args, {**options, "context": self.context, **self.given_options()}
+        return name, _public_path(path), args, {**options, "context": self.context_name, **self.given_options()}
 
     def contribute_to_class(self, cls: Any, name: str, **options: Any) -> None:
         super().contribute_to_class(cls, name, **options)
@@ -169,6 +171,11 @@ class EncryptedField(ColumnOptions, models.Field):  # type: ignore[misc]
 
     def get_db_prep_save(self, value: Any, connection: Any) -> Any:
         return self.get_db_prep_value(value, connection)
+
+    def inspect(self, stored: Sequence[Optional[str]]) -> Tuple[List[Any], List[int]]:
+        if any(stored):
+            client.ensure_configured()
+        return super().inspect(stored)
 
     def from_db_value(self, value: Any, expression: Any, connection: Any) -> Any:
         result = value.result if type(value) is Loaded else self.load([value])[0]

@@ -76,7 +76,7 @@ def column_of(field: Any, database: Any) -> Any:
 def _type_of(field: Any) -> EncryptedString:
     """Returns a text type for any field, because a rewrite needs only the canonical text of a value."""
     options = ("strict", "associated_data", "bound", "migrating", "column_name", "converting")
-    return EncryptedString(field.context, **{option: getattr(field, option) for option in options})
+    return EncryptedString(field.context_name, **{option: getattr(field, option) for option in options})
 
 
 def _unquoted(name: str, database: Any) -> List[str]:

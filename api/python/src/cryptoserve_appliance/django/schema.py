@@ -49,7 +49,7 @@ def _obstacle(old: Any, new: Any) -> Optional[Tuple[str, str]]:
     if not isinstance(new, EncryptedField):
         return None if old.converting else ("its rows hold ciphertext", convert)
 
-    if (old.context, old.codec, old.associated_data) != (new.context, new.codec, new.associated_data):
+    if (old.context_name, old.codec, old.associated_data) != (new.context_name, new.codec, new.associated_data):
         holds_only_plaintext = old.converting and old.codec is new.codec
         return None if holds_only_plaintext else ("its rows have another context, type or associated data", copy)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib.util
 import shlex
 import types
 from typing import Any, Callable, List, Optional
@@ -10,13 +11,19 @@ from django.apps import apps
 from django.core.exceptions import FieldDoesNotExist, ValidationError
 from django.core.management.base import BaseCommand, CommandError
 from django.db import Error, connections, router
-from sqlalchemy import exc
 
-from ... import column_origin, column_walk
-from ...column_keys import OTHER_KEY_HINT, Key
-from ...column_walk import Progress, RewrapError
+from ... import column_origin
 from ...errors import CryptoServeError
-from .. import EncryptedField, rewrites
+from .. import EncryptedField, client
+
+_HAS_SQLALCHEMY = importlib.util.find_spec("sqlalchemy") is not None
+if _HAS_SQLALCHEMY:
+    from sqlalchemy import exc
+
+    from ... import column_walk
+    from ...column_keys import OTHER_KEY_HINT, Key
+    from ...column_walk import Progress, RewrapError
+    from .. import rewrites
 
 _NAMED_ROWS = 20  # in an error
 
@@ -35,12 +42,16 @@ class ColumnCommand(BaseCommand):  # type: ignore[misc]
 
     def handle(self, *args: Any, **options: Any) -> None:
         """Runs the command, and reports a failure without a traceback."""
+        if not _HAS_SQLALCHEMY:
+            raise CommandError("this command needs SQLAlchemy; install cryptoserve-appliance[django]")
+
         self.field = _find(options["field"])
         database = connections[options["database"] or router.db_for_write(self.field.model)]
 
         try:
             with rewrites.engine_of(database) as engine:
                 rewrites.require_columns(self.field, database)
+                client.ensure_configured()
                 cluster, tenant = column_origin.credential()
                 self.report(options, f"{self.field} in database {database.alias}: cluster {cluster}, tenant {tenant}")
                 self.run(engine, rewrites.column_of(self.field, database), options)

@@ -1,8 +1,4 @@
-"""Django finds one command in each module of this package, and imports the package only to run one."""
+"""Django finds one command in each module of this package.
 
-import importlib.util
-
-from django.core.management.base import CommandError
-
-if importlib.util.find_spec("sqlalchemy") is None:
-    raise CommandError("this command needs SQLAlchemy; install cryptoserve-appliance[django]")
+They import SQLAlchemy only when they run, because Django prints a traceback for any error on import.
+"""

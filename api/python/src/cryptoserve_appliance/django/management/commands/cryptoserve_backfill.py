@@ -3,7 +3,6 @@
 import functools
 from typing import Any
 
-from ....column_rewrap import backfill
 from ..base import RewriteCommand
 
 
@@ -19,4 +18,6 @@ class Command(RewriteCommand):
 
     def run(self, engine: Any, column: Any, options: Any) -> None:
         """Backfills the column."""
+        from ....column_rewrap import backfill
+
         self.rewrite(functools.partial(backfill, engine, column, decrypt=options["decrypt"]), options)

@@ -2,7 +2,6 @@
 
 from typing import Any
 
-from ....column_count import count_versions
 from ..base import ColumnCommand
 
 
@@ -13,6 +12,8 @@ class Command(ColumnCommand):
 
     def run(self, engine: Any, column: Any, options: Any) -> None:
         """Prints one line per key version, at any verbosity."""
+        from ....column_count import count_versions
+
         counts = count_versions(engine, column)
         for label, count in sorted(counts.items()):
             self.stdout.write(f"{label} {count}")

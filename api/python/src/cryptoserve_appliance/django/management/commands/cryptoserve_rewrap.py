@@ -3,7 +3,6 @@
 import functools
 from typing import Any
 
-from ....column_rewrap import rewrap
 from ..base import RewriteCommand
 
 
@@ -14,4 +13,6 @@ class Command(RewriteCommand):
 
     def run(self, engine: Any, column: Any, options: Any) -> None:
         """Rewraps the column."""
+        from ....column_rewrap import rewrap
+
         self.rewrite(functools.partial(rewrap, engine, column), options)
