@@ -269,6 +269,7 @@ var randomFields = []string{
 
 var (
 	randomID      = regexp.MustCompile(`([a-z]_|resource=|p11-|user_deploy )[0-9a-f]{16,32}\b`)
+	fingerprint   = regexp.MustCompile(`(fingerprints":\[+)"[0-9a-f]{16}"`)
 	laterTables   = regexp.MustCompile(`("tables":\[\{.*?\}),.*?\]`)
 	variableValue = regexp.MustCompile(`"(took_ms|latency_us|validated_module)":\w+`)
 )
@@ -281,6 +282,7 @@ func (f *fixture) normalize(text string, random []string) string {
 	fields := strings.Join(slices.Concat(randomFields, random), "|")
 	text = regexp.MustCompile(`"(`+fields+`)":("(\\.|[^"\\])+"|\d+)`).ReplaceAllString(text, `"$1":"*"`)
 	text = randomID.ReplaceAllString(text, "$1*")
+	text = fingerprint.ReplaceAllString(text, `$1"*"`)
 	text = laterTables.ReplaceAllString(text, "$1,...]")
 	text = variableValue.ReplaceAllString(text, `"$1":"*"`)
 	text = strings.ReplaceAll(text, fmt.Sprintf("resource=%d changes=cluster.protocol_version", command.LatestVersion()),

@@ -86,6 +86,13 @@ var specialTriggers = map[string]map[int]trigger{
 
 	"whoAmI": {403: asApplication},
 	"logout": {403: asApplication},
+
+	"recordSubmission": {403: asApplication},
+	"searchAudit": {409: func(s *statusTest, r *http.Request) {
+		s.startUpgrade()
+		r.URL.RawQuery = "label=alice"
+	}},
+
 	"login": {
 		401: replaceInBody(`"alice","password":"`, `"bob","password":"wrong`), 403: fromAnotherSite,
 		429: func(s *statusTest, _ *http.Request) { s.exhaustLogins("alice") },
@@ -295,7 +302,7 @@ func conflictingState(s *statusTest, r *http.Request) {
 
 // exhaustRateLimit uses up the limit of the subject or, without a credential, that of the address.
 func exhaustRateLimit(s *statusTest, r *http.Request) {
-	const burst = 100 // more than any of the limits allows
+	const burst = 1000 // more than any of the limits allows
 	call := &usecase.Call{Source: "127.0.0.1"}
 	if s.documented.Anonymous {
 		for range burst {
@@ -311,7 +318,8 @@ func exhaustRateLimit(s *statusTest, r *http.Request) {
 	s.Check(err)
 	for range burst {
 		_ = s.Engine.Admission.Admit(call, rbac.Request)
-		_ = s.Engine.Admission.Admit(call, rbac.ReadSettings) // operations on settings have a limit of their own
+		_ = s.Engine.Admission.Admit(call, rbac.ReadSettings) // these two have limits of their own
+		_ = s.Engine.Admission.Admit(call, rbac.RecordSubmission)
 	}
 }
 

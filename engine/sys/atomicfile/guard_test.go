@@ -26,6 +26,7 @@ var directChanges = map[string]struct {
 	"api/evidence/damage.go":                  {1, selfSynced},
 	"api/evidence/dir.go":                     {3, "outputFile and writeManifest sync"},
 	"api/evidence/export.go":                  {1, "outputFile and writeManifest sync"},
+	"api/evidence/spool.go":                   {3, scratch},
 	"api/server/spool/spool.go":               {3, scratch},
 	"appliance/console/downloads.go":          {3, scratch},
 	"appliance/devnode/tempdir.go":            {2, scratch},
