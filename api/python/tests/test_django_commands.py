@@ -80,6 +80,12 @@ Keyless = model(
 )
 
 
+class Contact(Person):
+    class Meta:
+        app_label = "tests"
+        proxy = True
+
+
 class Router:
     def db_for_read(self, model, **hints):
         return ALIAS
@@ -170,6 +176,12 @@ def test_inherited_and_typed_fields(memory, node):
         assert manage("rewrap", f"tests.Patient.{name}")[-1].startswith(f"Done: 0 written, {rows} up to date")
         assert count(f"tests.Patient.{name}") == {key_id: rows}
     assert Patient.objects.get(email=EMAILS[0], born=born) == patient
+
+
+@pytest.mark.parametrize("name", ["Patient", "Contact"])
+def test_the_named_model_selects_the_database(memory, monkeypatch, name):
+    monkeypatch.setattr(Router, "db_for_write", lambda _, model: ALIAS if model.__name__ == name else "default")
+    assert f" in database {ALIAS}: " in manage("count", f"tests.{name}.email")[0]
 
 
 def test_connection_options_and_schema(engine):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib.util
 import shlex
 import types
-from typing import Any, Callable, List, Optional
+from typing import Any, Callable, List, Optional, Tuple
 
 from django.apps import apps
 from django.core.exceptions import FieldDoesNotExist, ValidationError
@@ -45,8 +45,8 @@ class ColumnCommand(BaseCommand):  # type: ignore[misc]
         if not _HAS_SQLALCHEMY:
             raise CommandError("this command needs SQLAlchemy; install cryptoserve-appliance[django]")
 
-        self.field = _find(options["field"])
-        database = connections[options["database"] or router.db_for_write(self.field.model)]
+        model, self.field = _find(options["field"])
+        database = connections[options["database"] or router.db_for_write(model)]
 
         try:
             with rewrites.engine_of(database) as engine:
@@ -148,17 +148,18 @@ class RewriteCommand(ColumnCommand):
         return message
 
 
-def _find(label: str) -> Any:
-    """Returns the encrypted field that a label names."""
+def _find(label: str) -> Tuple[Any, Any]:
+    """Returns the model and the encrypted field that a label names. An inherited field's own model is the parent."""
     if label.count(".") != 2:
         raise CommandError(f"{label!r} does not name a field; pass app.Model.field, such as accounts.User.email")
-    app, model, name = label.split(".")
+    app, model_name, name = label.split(".")
 
     try:
-        field = apps.get_model(app, model)._meta.get_field(name)
+        model = apps.get_model(app, model_name)
+        field = model._meta.get_field(name)
     except (LookupError, FieldDoesNotExist) as error:
         raise CommandError(f"cannot find {label}: {error}") from None
 
     if not isinstance(field, EncryptedField):
         raise CommandError(f"{label} is not an encrypted field; name the field that holds the values, or declare it so")
-    return field
+    return model, field
