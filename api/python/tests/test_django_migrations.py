@@ -1,10 +1,11 @@
 """Encrypted fields in migrations."""
 
+import contextlib
 import uuid
 from datetime import date
 
 import pytest
-from django.db import migrations, models
+from django.db import OperationalError, migrations, models
 from django.db.migrations.state import ModelState, ProjectState
 from django.db.migrations.writer import MigrationWriter
 
@@ -22,10 +23,10 @@ class Project:
     def __init__(self, connection):
         self.connection, self.state = connection, ProjectState()
 
-    def migrate(self, *operations):
+    def migrate(self, *operations, atomic=True):
         migration = migrations.Migration("next", "shop")
         migration.operations = operations
-        with self.connection.schema_editor() as editor:
+        with self.connection.schema_editor(atomic=atomic) as editor:
             self.state = migration.apply(self.state.clone(), editor)
 
     def start(self, **members):
@@ -212,6 +213,25 @@ def test_a_migration_fills_a_new_or_changed_index(project, node):
 
     project.migrate(migrations.AlterField("person", "digest", index("nick", unique=True, version=2)))
     assert project.people.get(nick="a").pk == 1 and project.stored("digest")[1] is None
+
+
+def test_a_row_cannot_change_while_its_index_is_computed(project, monkeypatch):
+    project.start(email=text())
+    project.people.create(email="ann")
+    compute = BlindIndexField.compute
+    no_wait = {"sqlite": "PRAGMA busy_timeout = 0", "postgresql": "SET lock_timeout = 1"}
+
+    def compute_during_a_write(field, texts):
+        with contextlib.closing(project.connection.copy()) as other, other.cursor() as cursor:
+            cursor.execute(no_wait[other.vendor])
+            with pytest.raises(OperationalError, match="lock"):
+                cursor.execute("UPDATE shop_person SET email_index = 'newer'")
+        return compute(field, texts)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(BlindIndexField, "compute", compute_during_a_write)
+        project.migrate(migrations.AddField("person", "email_index", index()), atomic=False)
+    assert project.people.get(email="ann").pk == 1
 
 
 def test_an_index_is_filled_under_a_composite_key(project, monkeypatch):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Iterator, List, NamedTuple, Optional, Tuple
 
+from django.db import transaction
 from django.db.models import ExpressionWrapper, Value
 
 from .. import fields
@@ -20,11 +21,15 @@ class _Row(NamedTuple):
     digest: Optional[str]
 
 
-def _chunks(database: Any, field: Any, index: Optional[BlindIndexField] = None) -> Iterator[List[_Row]]:
-    """Yields all rows of a field's table, without decrypting them."""
+def _chunks(
+    database: Any, field: Any, index: Optional[BlindIndexField] = None, lock: bool = False
+) -> Iterator[List[_Row]]:
+    """Yields all rows of a field's table, without decrypting them. A lock lasts as long as the caller's transaction."""
     stored = ExpressionWrapper(stored_column(field.model._meta.db_table, field), TEXT)
     digest = index.name if index else Value(None, TEXT)
     rows = field.model._base_manager.using(database.alias).order_by("pk").values_list("pk", stored, digest)
+    if lock:
+        rows = rows.select_for_update()  # SQLite ignores it, because its transactions are serializable
 
     remaining = rows
     while chunk := [_Row(*row) for row in remaining[:CHUNK_SIZE]]:
@@ -53,12 +58,14 @@ def has_unreadable(database: Any, field: Any, reader: EncryptedField) -> bool:
     return any(isinstance(result, DecryptionError) for result in results)
 
 
-def _corrections(database: Any, field: Any, index: BlindIndexField) -> Iterator[List[Tuple[Any, Optional[str]]]]:
+def _corrections(
+    database: Any, field: Any, index: BlindIndexField, lock: bool = False
+) -> Iterator[List[Tuple[Any, Optional[str]]]]:
     """Yields the key and the correct index of each row that has another one, by chunk."""
     source = index.source_field
     assert source is not None
 
-    for chunk in _chunks(database, field, index):
+    for chunk in _chunks(database, field, index, lock):
         filled = [row for row in chunk if row.stored is not None]
         texts = [fields.only([result]) for result in source.read([row.stored for row in filled])]
         digests = dict(zip([row.key for row in filled], index.compute(texts)))
@@ -80,8 +87,13 @@ def fill_index(database: Any, index: BlindIndexField) -> None:
         values = key if meta.is_composite_pk else [key]
         return [part.get_db_prep_value(value, database) for part, value in zip(meta.pk_fields, values)]
 
-    for corrections in filter(None, _corrections(database, index.source_field, index)):
-        with database.cursor() as cursor:
+    chunks = _corrections(database, index.source_field, index, lock=True)
+    while True:
+        # A chunk is read and written in one transaction, so that it cannot overwrite the index of a newer value.
+        with transaction.atomic(database.alias, savepoint=False), database.cursor() as cursor:
+            corrections = next(chunks, None)
+            if corrections is None:
+                break
             cursor.executemany(statement, [[digest, *parameters(key)] for key, digest in corrections])
 
     if database.vendor == "postgresql":  # it cannot alter a table whose foreign key checks are pending
