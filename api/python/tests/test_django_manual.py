@@ -73,3 +73,16 @@ def test_tests_never_use_the_developers_cluster(project, node):
 
     project.add_settings('other = CryptoServe("other")\n')
     assert f"uses {node.url}, not the test node" in project.python("manage.py", "test", status=1)
+
+
+def test_a_client_that_cannot_be_replaced_is_rejected(project, node):
+    own_client = OWN_CLIENT % (node.url, node.ca, node.environ["CRYPTOSERVE_TOKEN_FILE"])
+    project.python("manage.py", "makemigrations")
+
+    project.append("shop/urls.py", own_client)
+    output = project.python("manage.py", "test", status=1)
+    assert f"uses {node.url}, not the test node" in output and "Ran 1 test" not in output
+
+    project.add_settings(own_client)
+    project.copy_examples("tenant.yaml", "pytest.ini")
+    assert f"uses {node.url}, not the test node" in project.python("-m", "pytest", status=1)

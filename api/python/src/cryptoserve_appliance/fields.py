@@ -14,7 +14,7 @@ import re
 import sys
 from binascii import a2b_base64, b2a_base64
 from concurrent.futures import Future
-from typing import Any, Callable, Dict, List, NamedTuple, Optional, Sequence, Tuple, Union, cast
+from typing import Any, Callable, Dict, List, NamedTuple, Optional, Sequence, Set, Tuple, Union, cast
 
 from . import batches, calls, forms, nodes
 from .errors import (
@@ -74,6 +74,11 @@ def configure(
 def is_configured() -> bool:
     """Whether configure has been called."""
     return bool(_clients)
+
+
+def configured_servers() -> Set[str]:
+    """Returns the node URLs of the configured clients."""
+    return {server for client in _clients for server in client._servers}
 
 
 def _run(work: Work, parts: Sequence[Sequence[Any]]) -> List[List[Result]]:

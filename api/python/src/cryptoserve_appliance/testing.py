@@ -30,7 +30,7 @@ SELECTORS = (
     "CRYPTOSERVE_PKCS11_CONFIG",
 )
 
-started_urls: Set[str] = set()  # of every Node that this process has started
+started_urls: Set[str] = set()  # of every Node that this process, or the test runner that spawned it, has started
 
 
 def foreign_servers() -> List[str]:

@@ -23,6 +23,7 @@ def declared_fields() -> List[Any]:
 def ensure_configured() -> None:
     """Configures a client with the SDK's usual credential, unless there is one. Racing threads are harmless."""
     if fields.is_configured():
+        _reject_foreign_client()
         return
 
     if _is_testing() and not _selects_test_node():
@@ -37,6 +38,18 @@ def ensure_configured() -> None:
     fields.configure(CryptoServe(project, contexts=contexts))
 
 
+def _reject_foreign_client() -> None:
+    """Keeps tests on their node. It runs at each use, because any module can call configure when it is imported."""
+    if not _selects_test_node():
+        return
+
+    if servers := sorted(fields.configured_servers() - testing.started_urls):
+        raise CryptoServeError(
+            f"the client of the encrypted fields uses {', '.join(servers)}, not the test node",
+            hint="let the client that is passed to configure take its server from CRYPTOSERVE_SERVER",
+        )
+
+
 def _is_testing() -> bool:
     """Whether setup_test_environment is in effect, as it is under Django's test runners and pytest-django."""
     utils = sys.modules.get("django.test.utils")
@@ -44,4 +57,4 @@ def _is_testing() -> bool:
 
 
 def _selects_test_node() -> bool:
-    return files.variable("CRYPTOSERVE_SERVER") in testing.started_urls
+    return bool(testing.started_urls) and files.variable("CRYPTOSERVE_SERVER") in testing.started_urls

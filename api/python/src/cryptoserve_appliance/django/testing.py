@@ -28,6 +28,14 @@ def _select(environ: Dict[str, str]) -> None:
     fields.configure(CryptoServe("test", auto_register=False))
 
 
+def _reject_foreign_clients() -> None:
+    if servers := testing.foreign_servers():
+        raise CommandError(
+            f"a CryptoServe client that was created on import uses {', '.join(servers)}, not the test node; "
+            "create it on first use, and let it take its server from CRYPTOSERVE_SERVER"
+        )
+
+
 def _create_declared(owner: Client) -> None:
     """Creates the models' contexts and index keys, unless the node has them."""
     declared = declared_fields()
@@ -51,6 +59,7 @@ def _create_index_key(owner: Client, name: str, version: int, context: str) -> N
 
 def _remember(environ: Dict[str, str]) -> None:
     _spawned_environ.update(environ)
+    testing.started_urls.add(environ["CRYPTOSERVE_SERVER"])
     _select(environ)
 
 
@@ -88,9 +97,10 @@ class TestRunner(DiscoverRunner):  # type: ignore[misc]
             cleanup.enter_context(mock.patch.object(_ParallelSuite, "process_setup_args", (node.environ,)))
             _select(node.environ)
 
-            if servers := testing.foreign_servers():
-                raise CommandError(
-                    f"a CryptoServe client that was created on import uses {', '.join(servers)}, not the test node; "
-                    "create it on first use, or pass it to configure without keeping a reference"
-                )
+            _reject_foreign_clients()
             return super().run_tests(*args, **options)
+
+    def run_suite(self, *args: Any, **options: Any) -> Any:
+        """Checks the clients again, now that the tests and the URLconf have been imported."""
+        _reject_foreign_clients()
+        return super().run_suite(*args, **options)
