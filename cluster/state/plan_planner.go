@@ -114,6 +114,7 @@ func (p *planner) planRecords() {
 	aligned := p.backup.fork()
 	displaced := p.alignKeyNames(aligned)
 	displacedKeys := p.alignNamedKeys(aligned)
+	p.recoverTenantNames()
 
 	byClass := func(a, b table) int { return cmp.Compare(a.class, b.class) }
 	for _, t := range slices.SortedStableFunc(slices.Values(tables), byClass) {

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
@@ -16,7 +19,7 @@ func tenantPlan() restorePlan[entity.Tenant] {
 		keep:    keepOfTenant,
 		both:    mergeTenant,
 		revoked: disableDeletedTenant,
-		rename:  func(r *entity.Tenant, n int) { r.Name = fmt.Sprintf("%.50s-%d", r.Name, n) },
+		rename:  func(r *entity.Tenant, n int) { r.Name = renamedTenantPrefix(r.Name) + strconv.Itoa(n) },
 	}
 }
 
@@ -47,8 +50,43 @@ func restoreTenant(p *planner, r *entity.Tenant) {
 	p.add(tableTenants, r)
 }
 
+// recoverTenantNames repeats the renames of lost restores. It must precede restoreTenant, which needs the names that
+// they free. A rename leaves no stamp, so only the names show which side has it.
+func (p *planner) recoverTenantNames() {
+	if !p.unseen {
+		return
+	}
+
+	// NAME-2 must become NAME-2-2 before NAME can become NAME-2.
+	descending := func(a, b *entity.Tenant) int { return cmp.Compare(b.Name, a.Name) }
+	t := tablesByName[tableTenants]
+	for _, current := range slices.SortedFunc(slices.Values(p.result.Tenants()), descending) {
+		backup := p.backup.Tenant(current.ID).Record()
+		if backup == nil || backup.Name == current.Name || !mayBeRenamed(current.Name, backup.Name) {
+			continue
+		}
+
+		next := *current
+		next.Name = backup.Name
+		w := write{t, current, &next}
+
+		renamedOnlyThere := !mayBeRenamed(backup.Name, current.Name)
+		if renamedOnlyThere && p.step(w) {
+			p.noteChange(w, "has this new name, as in the backup")
+		} else {
+			p.note(&p.plan.Skipped, t, current, "keeps its name, although the backup has another; tell its users")
+		}
+	}
+}
+
+// mayBeRenamed reports whether restores can change one tenant name into another. Because they shorten a long name, that
+// can be true in both directions.
+func mayBeRenamed(from, to string) bool { return strings.HasPrefix(to, renamedTenantPrefix(from)) }
+
+func renamedTenantPrefix(name string) string { return fmt.Sprintf("%.50s-", name) }
+
 func keepOfTenant(next, current *entity.Tenant) {
-	next.Name = current.Name // only a restore renames a tenant
+	next.Name = current.Name // see recoverTenantNames
 	next.DefaultPending = next.DefaultPending && current.DefaultPending
 
 	now := current.EffectiveSettings()

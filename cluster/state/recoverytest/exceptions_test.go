@@ -49,6 +49,8 @@ var exceptions = []struct {
 		fields: "Application.Contained User.Contained", onlyIf: difference.isContainedAgain},
 	{reason: "a grant cannot return without its store, and the plan lists both", fields: "Application.SecretGrants",
 		onlyIf: difference.lacksOnlyGrantsOfSkippedStores},
+	{reason: "the restore repeats an issuer's deletion from before version 9, which had no marks",
+		fields: "Application.Withdrawn", onlyIf: difference.marksOnlyBindingsOfDeletedIssuers},
 	{reason: "it has expired, or its application is gone", fields: "RevokedToken", onlyIf: func(d difference) bool {
 		want, _ := d.want.(*entity.RevokedToken)
 		return want == nil || want.ExpiresAt <= d.now || d.site.view().Application(want.Application) == nil
@@ -129,6 +131,26 @@ func (d difference) lacksOnlyGrantsOfSkippedStores() bool {
 
 	want := slices.DeleteFunc(slices.Clone(d.want.(*entity.Application).SecretGrants), listed)
 	return slices.Equal(want, d.got.(*entity.Application).SecretGrants)
+}
+
+// marksOnlyBindingsOfDeletedIssuers reports whether an application has all its withdrawals, and further ones only for
+// bindings whose issuer the original may have deleted before protocol version 9.
+func (d difference) marksOnlyBindingsOfDeletedIssuers() bool {
+	app, origin := d.want.(*entity.Application), d.compared[0]
+	if origin.Cluster().ProtocolVersion() >= 9 {
+		return false
+	}
+
+	want, got := app.Withdrawals(), d.got.(*entity.Application).Withdrawals()
+	allowed := slices.Clone(want.Revoked)
+	for _, b := range recordsOf[entity.WorkloadBinding](origin) {
+		if b.Application == app.ID && d.backup.View().Tenant(b.Tenant).Issuer(b.Issuer) == nil {
+			allowed = append(allowed, b.Entitlement(origin.Tenant(b.Tenant).Issuer(b.Issuer).Name))
+		}
+	}
+
+	missing, extra := entity.Uncovered(want.Revoked, got.Revoked), entity.Uncovered(got.Revoked, allowed)
+	return len(missing)+len(extra) == 0 && slices.Equal(want.Pruned, got.Pruned)
 }
 
 // hasOtherAsideName reports whether a record belongs to a deleted key that is a namesake only in the original.

@@ -60,6 +60,32 @@ func (c *scenario) grantOfSkippedStore() {
 	}
 }
 
+// lostIssuerDeletion loses the deletion of an issuer. A new cluster that repeats it must hold back a manifest's binding,
+// even if the original's protocol version had no such mark.
+func (c *scenario) lostIssuerDeletion() {
+	a := c.start(c.version)
+	c.do(a, createApplication, createIssuer)
+	app := a.view().Tenant(c.tenant).Applications()[0].ID
+	issuer := slices.Collect(a.view().Tenant(c.tenant).IssuersIn(entity.Span{}))[0]
+
+	create := statetest.NewBinding(c.tenant, "web", "ns:web")
+	create.Binding.Application = app
+	create.Binding.Issuer = issuer.ID
+	c.mustSubmit(a, create)
+	c.backUp(a)
+	c.mustSubmit(a, command.DeleteIssuer{Tenant: c.tenant, Issuer: issuer.ID})
+
+	for range 20 { // the kind of fork is random
+		c.recoverUntouched(a)
+
+		fork := c.compared[2]
+		held := fork.Application(app).Withdrawals().Blocks(create.Binding.Entitlement(issuer.Name))
+		if want := fork.Cluster().ProtocolVersion() >= 9; held != want {
+			c.failf("the binding is held back: %t, want %t", held, want)
+		}
+	}
+}
+
 // containmentOfAbandonedRestore forks a site in the middle of a restore that has contained a user. The fork never counts
 // that restore's stamp as seen, even after it has finished another, so no later containment is known to cover it.
 func (c *scenario) containmentOfAbandonedRestore() {
