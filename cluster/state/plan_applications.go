@@ -296,6 +296,7 @@ const losesKey = "loses its key or certificate, because the backup shows an inci
 
 // mergeCredentials applies the lost revocations and replacements of an application's credentials.
 func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
+	revoked := next.WasRevoked() || backup.WasRevoked()
 	rekeyed := p.rekeyOrder(next.Tenant, next.ID, next.Rekeyed, backup.Rekeyed)
 	diverges := "keeps the current key, although the backup has another that may be newer; rotate it"
 
@@ -313,6 +314,11 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 		}
 	}
 	if rekeyed == diverged && next.KeyID != backup.KeyID {
+		// A revocation counts as a replacement but keeps a sealed key, which may be the one that the backup has replaced.
+		if !selfManaged && since9(p.txn) {
+			next.NotBefore = max(next.NotBefore, p.At)
+			diverges += "; its earlier access tokens are rejected"
+		}
 		p.note(&p.plan.Skipped, tablesByName[tableApplications], next, diverges)
 	}
 
@@ -331,7 +337,6 @@ func (p *planner) mergeCredentials(next, backup *entity.Application, o order) {
 	})
 	next.Overlap = p.mergeOverlaps(next, backup.Overlap)
 
-	revoked := next.WasRevoked() || backup.WasRevoked()
 	if next.KeyID == backup.KeyID { // otherwise, the key may have been replaced to correct a cutoff from a wrong clock
 		next.NotBefore = max(next.NotBefore, backup.NotBefore)
 	}

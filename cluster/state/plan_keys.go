@@ -391,11 +391,22 @@ func restoreNamedKey(p *planner, r *keys.NamedKey) {
 	}
 }
 
+// lostSuccession reports whether a context of the backup, which may be nil, is an enabled one that a lost write created in
+// place of the cluster's transit key. The named keys have then passed from one to the other.
+func (p *planner) lostSuccession(there *entity.Context) bool {
+	if there == nil || there.Status != entity.Enabled || p.cluster.saw(there.Stamps.Born) {
+		return false
+	}
+
+	here := p.cluster.Tenant(there.Tenant).Context(there.Name)
+	return here != nil && here.Transit != nil && p.backup.sawChange(here.Stamps.Last())
+}
+
 func takeNamedKey(p *planner, current, next, backup *keys.NamedKey) bool {
 	here := p.result.Tenant(next.Tenant).Context(next.Context)
 	there := p.backupContext(next.Tenant, backup.Context)
 	inSameContext := here != nil && there != nil && sameContext(here, there)
-	if !inSameContext { // restoreNamedKey may have disabled it without a stamp
+	if !inSameContext && !p.lostSuccession(there) { // restoreNamedKey may have disabled it without a stamp
 		next.Disabled = next.Disabled || current.Disabled
 	}
 

@@ -41,6 +41,7 @@ var exceptions = []struct {
 	{reason: "a fork reserves numbers and charges an allowance", fields: "*.Reserved Version.Leased"},
 	{reason: "it is a statistic or replay counter of each site", fields: "Usage Session.SeenAt Secret.KMIP.Fresh " +
 		"User.Passkeys.Counter User.Passkeys.UsedAt User.Passkeys.Answers"},
+	{reason: "no restore copies a session, or the forms that it has submitted", fields: "Session.Submissions"},
 	{reason: "a restore rejects earlier access tokens", fields: "Application.NotBefore Application.OnlyRestored",
 		onlyIf: func(d difference) bool {
 			return d.got.(*entity.Application).NotBefore >= d.want.(*entity.Application).NotBefore

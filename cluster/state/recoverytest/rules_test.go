@@ -337,7 +337,11 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 	switch record := d.record.(type) {
 	case *entity.User, *entity.Tenant: // the last owner or operator remains, and the plan says so
 		return skipped && !strings.HasPrefix(p.what, accepts)
-	case *entity.Application: // if both sides have changed it, it keeps its creator, who cannot enable it
+	case *entity.Application:
+		if p.what == accepts+record.KeyID { // no caller has a sealed key, so rejecting its earlier tokens revokes all access
+			return len(record.SealedKey) > 0 && record.NotBefore >= r.options.At && r.reports("keeps the current key")
+		}
+		// If both sides have changed it, it keeps its creator, who cannot enable it.
 		return strings.HasPrefix(p.what, accepts+"its creator") && record.DisabledByAdmin
 	case *entity.Context: // the active version and its algorithm remain allowed
 		return skipped && p.what == "allows short keys" || r.needsNoMinimum(p, after, d.tenant, record.Name, "", record.ActiveKey)

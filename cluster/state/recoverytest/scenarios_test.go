@@ -74,6 +74,8 @@ func TestRareHistories(t *testing.T) {
 		"a lost rename of a tenant returns":                            (*scenario).lostTenantRename,
 		"a lost tenant takes its name from a renamed one":              (*scenario).lostTenantWithRename,
 		"a lost rename to a name that is in use is reported":           (*scenario).lostRenameToUsedName,
+		"a rotation that cannot return still revokes access tokens":    (*scenario).rotationLostToRevocation,
+		"a named key is enabled again beside a re-created transit key": (*scenario).enabledBesideSuccessor,
 		"a new containment covers that of an abandoned restore":        (*scenario).containmentOfAbandonedRestore,
 		"a lost destruction keeps its long waiting period":             (*scenario).longWaitingPeriods,
 		"a secret that the backup has under another path is reported":  (*scenario).recoveredAside,
