@@ -78,6 +78,10 @@ linters:
       # Tests write scratch files and run commands with variable arguments.
       - path: _test\.go$
         linters: [gosec, unparam]
+      # circl deprecates what is not quantum-safe. Stored custodian shares and the HPKE algorithms need it.
+      - path: ^engine/(material/custodian/ceremony|crypto/kem/vectors_hpke_test)\.go$
+        linters: [staticcheck]
+        text: "SA1019: .*cloudflare/circl"
       # Close errors do not matter for files that a test has read.
       - path: _test\.go$
         linters: [errcheck]

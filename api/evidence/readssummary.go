@@ -22,8 +22,8 @@ const (
 )
 
 var reasonTexts = map[Reason]string{
-	ReasonUnproven:     "no read matches the row, but the evidence cannot rule one out; see below",
-	ReasonUnparsable:   "a value is not a ciphertext in a known form; leave out plaintext columns, and export binary " +
+	ReasonUnproven: "no read matches the row, but the evidence cannot rule one out; see below",
+	ReasonUnparsable: "a value is not a ciphertext in a known form; leave out plaintext columns, and export binary " +
 		"columns as hex or base64",
 	ReasonNoValue:      "the row has only empty or NULL values; add its earlier values from a backup",
 	ReasonOtherContext: "a value belongs to another context; run the command for that context",

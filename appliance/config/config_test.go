@@ -169,7 +169,7 @@ func TestClusterConfig(t *testing.T) {
 	for text, want := range map[string]string{
 		"{}":                      "",
 		"{listen: 10.0.0.1:8444}": "",
-		"{listen: 0.0.0.0:8444, advertise: node-1.example.com:8444}":     "",
+		"{listen: 0.0.0.0:8444, advertise: node-1.example.com:8444}": "",
 		"{listen: 0.0.0.0:8444}":                                         "cluster.advertise",
 		"{listen: here}":                                                 "cluster.listen",
 		"{advertise: 10.0.0.1:8444}":                                     "cluster.advertise",

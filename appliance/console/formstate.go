@@ -84,8 +84,9 @@ func (f formValues) unchanged(name string) bool { return slices.Contains(f.Value
 func (f formValues) restore(stored []field) {
 	f.Del(unchangedKey)
 
-	for i, typed := range withSubmitted(stored, f) {
-		was := stored[i]
+	submitted := withSubmitted(stored, f)
+	for i, was := range stored {
+		typed := submitted[i]
 		same := was.Kind != passwordField && typed.browserValue() == was.browserValue()
 		if same {
 			f.Add(unchangedKey, was.Name)

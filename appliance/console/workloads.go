@@ -61,7 +61,7 @@ func bindingsSection(v *request, a *wire.Application, manage bool) (section, err
 
 // lacksIssuers reports whether the tenant is known to trust no issuer.
 func lacksIssuers(v *request) bool {
-	for range v.api.AllIssuers(v.ctx, &client.Page{Limit: 1}) {
+	for range v.api.AllIssuers(v.ctx, &client.Page{Limit: 1}) { //nolint:errcheck // after an error, it is not known
 		return false
 	}
 	return true

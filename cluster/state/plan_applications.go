@@ -98,7 +98,7 @@ func disabledApplication(a *entity.Application) *entity.Application {
 	return &next
 }
 
-const lostCredentials = "; its tokens, client keys and workload bindings do not come back, so issue new credentials"
+const lostCredentials = "; its tokens, client keys and workload bindings do not come back, so issue new credentials" // #nosec G101 -- a message
 
 // addDisabled restores an application as disabled. Its client keys, tokens and bindings do not come back.
 func (p *planner) addDisabled(a *entity.Application, text string) {

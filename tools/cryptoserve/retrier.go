@@ -107,7 +107,7 @@ func (r *retrier) pause(began time.Time, failure *temporaryError) error {
 	blocked := wait + min(time.Since(began), time.Since(r.lastServed))
 	if blocked > r.rateLimitTimeout {
 		return fmt.Errorf("the rate limit of %s blocks requests for %v or more: %w",
-			r.server, blocked.Round(time.Second), failure)
+			r.server, blocked.Round(time.Second), error(failure))
 	}
 
 	if wait > time.Until(r.pausedUntil) {

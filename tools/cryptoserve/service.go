@@ -76,7 +76,7 @@ func (g *backupGrant) add(dir string) error {
 		return err
 	}
 	g.dropIns = append(g.dropIns, path)
-	return os.Chmod(path, publicMode) // systemd warns about a private unit file
+	return os.Chmod(path, publicMode) // #nosec G302 -- systemd warns about a private unit file
 }
 
 // handOver gives an empty directory of root to the service account. Any other directory keeps its owner, because other

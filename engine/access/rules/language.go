@@ -4,14 +4,13 @@ import (
 	"sync"
 
 	"cel.dev/cel-go/cel"
-	"cel.dev/cel-go/checker"
+	"cel.dev/cel-go/common/cost"
 	"cel.dev/cel-go/common/env"
 	"cel.dev/cel-go/common/operators"
 	"cel.dev/cel-go/common/overloads"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/common/types/traits"
-	"cel.dev/cel-go/interpreter"
 )
 
 // Limits on a rule.
@@ -87,8 +86,8 @@ func newProgram(e *cel.Env, checked *cel.Ast, further ...cel.EvalOption) (cel.Pr
 		cel.EvalOptions(append(further, cel.OptOptimize, cel.OptTrackCost)...),
 		cel.CostLimit(CostLimit),
 		cel.CostTrackerOptions(
-			interpreter.OverloadCostTracker(overloads.Matches, matchCost),
-			interpreter.OverloadCostTracker(overloads.MatchesString, matchCost),
+			cost.OverloadTracker(overloads.Matches, matchCost),
+			cost.OverloadTracker(overloads.MatchesString, matchCost),
 		))
 }
 
@@ -96,22 +95,22 @@ func newProgram(e *cel.Env, checked *cel.Ast, further ...cel.EvalOption) (cel.Pr
 // based on the pattern's length, which underestimates patterns such as `(.{50}){2}`. The pattern can be ignored here
 // because it is a constant of at most maxPattern instructions.
 func matchCost(args []ref.Val, _ ref.Val) *uint64 {
-	cost := uint64(1)
+	units := uint64(1)
 	if s, ok := args[0].(traits.Sizer); ok {
 		if n, ok := s.Size().(types.Int); ok && n > 0 {
-			cost += uint64(n)
+			units += uint64(n)
 		}
 	}
-	return &cost
+	return &units
 }
 
 // estimator supplies input sizes for CEL's static cost estimate.
 type estimator struct{}
 
-var _ checker.CostEstimator = estimator{}
+var _ cost.Estimator = estimator{}
 
 // EstimateSize returns the assumed maximum size of a variable or list element.
-func (estimator) EstimateSize(node checker.AstNode) *checker.SizeEstimate {
+func (estimator) EstimateSize(node cost.AstNode) *cost.SizeEstimate {
 	path := node.Path()
 	switch {
 	case len(path) == 1 && path[0] == frameworksName:
@@ -127,24 +126,24 @@ func (estimator) EstimateSize(node checker.AstNode) *checker.SizeEstimate {
 
 // EstimateCallCost estimates pattern matching consistently with matchCost, and bounds the result size of string
 // conversions.
-func (estimator) EstimateCallCost(_, overload string, target *checker.AstNode, args []checker.AstNode) *checker.CallEstimate {
+func (estimator) EstimateCallCost(_, overload string, target *cost.AstNode, args []cost.AstNode) *cost.CallEstimate {
 	switch overload {
 	case overloads.Matches, overloads.MatchesString:
 		subject := args[0]
 		if target != nil {
 			subject = *target
 		}
-		size := checker.UnknownSizeEstimate()
+		size := cost.UnknownSizeEstimate()
 		if known := subject.ComputedSize(); known != nil {
 			size = *known
 		}
-		return &checker.CallEstimate{CostEstimate: size.Add(checker.FixedSizeEstimate(1)).AsCost()}
+		return &cost.CallEstimate{CostEstimate: size.Add(cost.FixedSizeEstimate(1)).AsCost()}
 	case overloads.BoolToString, overloads.IntToString, overloads.UintToString, overloads.DoubleToString,
 		overloads.TimestampToString, overloads.DurationToString:
-		return &checker.CallEstimate{CostEstimate: checker.FixedCostEstimate(1), ResultSize: upTo(40)}
+		return &cost.CallEstimate{CostEstimate: cost.FixedCostEstimate(1), ResultSize: upTo(40)}
 	default:
 		return nil
 	}
 }
 
-func upTo(n uint64) *checker.SizeEstimate { return &checker.SizeEstimate{Max: n} }
+func upTo(n uint64) *cost.SizeEstimate { return &cost.SizeEstimate{Max: n} }

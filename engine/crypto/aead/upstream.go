@@ -69,7 +69,8 @@ func SealUpstream(c Construction, key, plaintext, associated []byte) ([]byte, er
 	var nonce [blockBytes]byte
 	n := c.NonceBytes()
 	_, _ = rand.Read(nonce[:n]) // crypto/rand.Read never returns an error
-	return sealUpstream(dst, c, key, nonce[:n], plaintext, associated)
+
+	return sealUpstream(dst, c, key, nonce[:n], plaintext, associated) // #nosec G407 -- the nonce is random
 }
 
 // limit returns the suite whose plaintext size limit applies to c, or nil for CBC, which has no limit.
