@@ -62,7 +62,13 @@ func (p *planner) recoverTenantNames() {
 	t := tablesByName[tableTenants]
 	for _, current := range slices.SortedFunc(slices.Values(p.result.Tenants()), descending) {
 		backup := p.backup.Tenant(current.ID).Record()
-		if backup == nil || backup.Name == current.Name || !mayBeRenamed(current.Name, backup.Name) {
+		if backup == nil || backup.Name == current.Name {
+			continue
+		}
+
+		renamedHere := mayBeRenamed(backup.Name, current.Name)
+		renamedThere := mayBeRenamed(current.Name, backup.Name)
+		if renamedHere && !renamedThere {
 			continue
 		}
 
@@ -70,13 +76,24 @@ func (p *planner) recoverTenantNames() {
 		next.Name = backup.Name
 		w := write{t, current, &next}
 
-		renamedOnlyThere := !mayBeRenamed(backup.Name, current.Name)
-		if renamedOnlyThere && p.step(w) {
+		repeats := renamedThere && !renamedHere && !p.yieldsInVain(current.Name)
+		if repeats && p.step(w) {
 			p.noteChange(w, "has this new name, as in the backup")
 		} else {
 			p.note(&p.plan.Skipped, t, current, "keeps its name, although the backup has another; tell its users")
 		}
 	}
+}
+
+// yieldsInVain reports whether the backup's tenant with a name exists in the cluster, and cannot get that name there.
+func (p *planner) yieldsInVain(name string) bool {
+	holder := p.backup.TenantNamed(name)
+	if holder == nil {
+		return false
+	}
+
+	here := p.result.Tenant(holder.ID).Record()
+	return here != nil && !mayBeRenamed(here.Name, name)
 }
 
 // mayBeRenamed reports whether restores can change one tenant name into another. Because they shorten a long name, that

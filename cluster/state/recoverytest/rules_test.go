@@ -339,7 +339,7 @@ func (r *restoration) cannotRevoke(p permit, after *facts, knew knowledge) bool 
 		return skipped && !strings.HasPrefix(p.what, accepts)
 	case *entity.Application:
 		if p.what == accepts+record.KeyID { // no caller has a sealed key, so rejecting its earlier tokens revokes all access
-			return len(record.SealedKey) > 0 && record.NotBefore >= r.options.At && r.reports("keeps the current key")
+			return len(record.SealedKey) > 0 && record.NotBefore >= r.options.At && r.reports("earlier access tokens are rejected")
 		}
 		// If both sides have changed it, it keeps its creator, who cannot enable it.
 		return strings.HasPrefix(p.what, accepts+"its creator") && record.DisabledByAdmin

@@ -59,7 +59,7 @@ func (c *scenario) lostTenantWithRename() {
 }
 
 func (c *scenario) lostRenameToUsedName() {
-	a, _, fork := c.renameByRestore()
+	a, restored, fork := c.renameByRestore()
 	newer := c.namedTenant(fork, "initech-2")
 
 	r := &restoration{world: c.world, site: fork, backup: c.snapshot(a), options: c.restoreOptions(false)}
@@ -71,4 +71,7 @@ func (c *scenario) lostRenameToUsedName() {
 	c.merge(fork, a)
 	c.wantTenantName(fork, c.tenant, "initech")
 	c.wantTenantName(fork, newer, "initech-2")
+
+	c.merge(a, fork)
+	c.wantTenantName(a, restored, "initech")
 }
