@@ -119,7 +119,7 @@ func startLitewitness(t *testing.T, log *checkpoint.Signer) (url, key string) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found := regexp.MustCompile(`vkey=(\S+)`).FindSubmatch(text)
+			found := regexp.MustCompile(`vkeys=(\S+)`).FindSubmatch(text)
 			if found == nil {
 				t.Fatalf("litewitness said no key:\n%s", text)
 			}

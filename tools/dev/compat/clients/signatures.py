@@ -20,9 +20,9 @@ def facts(path: str, value: Any) -> Iterator[str]:
     """Yields the name, and the members of a class or the parameters of a function."""
     yield path
     if inspect.isclass(value):
-        for field in getattr(value, "__annotations__", {}):
-            if not field.startswith("_"):
-                yield f"{path}.{field}"
+        for base in value.__mro__:
+            if base.__module__.startswith("cryptoserve_appliance"):
+                yield from (f"{path}.{field}" for field in inspect.get_annotations(base) if not field.startswith("_"))
         for name, member in inspect.getmembers(value):
             ours = str(getattr(member, "__module__", "")).startswith("cryptoserve_appliance")
             if name == "__init__" and ours or not name.startswith("_") and (ours or isinstance(member, property)):
