@@ -283,7 +283,8 @@ def index_all(key: str, version: int, column: str, values: Sequence[str]) -> Lis
         raise explained(
             error,
             f"cannot use version {version} of the index key {key} for {column}",
-            f"if the key does not exist, run 'cryptoserve key create {key} --context CONTEXT --algorithm HMAC-SHA256'; "
+            "if the key does not exist, ask an administrator to run "
+            f"'cryptoserve key create {key} --context CONTEXT --algorithm HMAC-SHA256'; "
             "otherwise check its versions, and the application's grant for its context",
         ) from None
 
