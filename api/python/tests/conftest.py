@@ -17,6 +17,7 @@ PROGRAMS = Path(os.environ.get("CRYPTOSERVE_PROGRAMS", ROOT / "bin"))
 # These modules change no context, key or setting, so they share one node.
 SHARING = {
     "test_alembic_modes",
+    "test_column_json_edits",
     "test_django_fields",
     "test_django_interop",
     "test_django_manual",

@@ -10,7 +10,6 @@ import sqlalchemy as sa
 from sqlalchemy import orm
 from sqlalchemy.dialects import postgresql, sqlite
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-from sqlalchemy.ext.mutable import MutableDict
 
 from cryptoserve_appliance import AsyncCryptoServe, DecryptionError
 from cryptoserve_appliance.fastapi import (
@@ -211,21 +210,6 @@ def test_unreadable_value_affects_only_its_row(database):
             with pytest.raises(DecryptionError, match=problem) as caught:
                 result.fetchone()
             assert "73519" not in str(caught.value)
-
-
-@pytest.mark.parametrize("database", ["sqlite"], indirect=True)
-def test_mutable_json(database):
-    table = table_of(lambda context: MutableDict.as_mutable(EncryptedJSON(context)), indexed=False)
-    table.create(database)
-    Row = model_of(table)
-
-    with orm.Session(database) as session:
-        row = Row(v={})
-        session.add(row)
-        session.commit()
-        row.v["a"] = 1
-        session.commit()
-    assert values(database, table) == [{"a": 1}]
 
 
 def test_array_elements(engine):

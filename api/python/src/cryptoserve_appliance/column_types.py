@@ -6,6 +6,8 @@ Each is an EncryptedString that stores its values' canonical text. It takes the 
 
 from __future__ import annotations
 
+from typing import Any
+
 from . import column_values
 from .columns import EncryptedString
 
@@ -46,8 +48,12 @@ class EncryptedFloat(EncryptedString):
 
 
 class EncryptedJSON(EncryptedString):
-    """An encrypted JSON value. None is SQL NULL. It cannot have a blind index."""
+    """An encrypted JSON value. None is SQL NULL. It cannot have a blind index. The ORM saves in-place edits."""
 
     cache_ok = True
     codec = column_values.JSON
     hashable = False  # tells the ORM to deduplicate rows without hashing the value
+
+    def compare_values(self, x: Any, y: Any) -> bool:
+        """Whether an assignment changes nothing. Unlike JSON, Python regards 1 and True as equal."""
+        return bool(x == y) and repr(x) == repr(y)

@@ -17,6 +17,7 @@ from . import (
     bulk_guard,
     column_batches,
     fields,
+    json_edits,
     offline_sql,
     row_guard,
     row_models,
@@ -268,6 +269,7 @@ def _install_events() -> None:
     row_guard.install()
     bulk_guard.install()
     offline_sql.install()
+    json_edits.install()
     event.listen(sqlalchemy.Column, "after_parent_attach", _attach)
 
 

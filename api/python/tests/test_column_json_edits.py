@@ -1,0 +1,177 @@
+"""SQLAlchemy saves every edit that is visible through an EncryptedJSON attribute."""
+
+import copy
+import gc
+import operator
+import pickle
+
+import pytest
+import sqlalchemy as sa
+from sqlalchemy import orm
+from sqlalchemy.ext.mutable import MutableDict
+
+from cryptoserve_appliance.fastapi import EncryptedJSON
+
+pytestmark = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
+Base = orm.declarative_base()
+
+
+class Note(Base):
+    __tablename__ = "notes"
+    id = sa.Column(sa.Integer, primary_key=True)
+    kind = sa.Column(sa.Text)
+    data = sa.Column(EncryptedJSON("user-pii"), default=dict)
+    mutable = sa.Column(MutableDict.as_mutable(EncryptedJSON("user-pii")))
+    __mapper_args__ = {"polymorphic_on": kind, "polymorphic_identity": "note"}
+
+
+class Memo(Note):
+    __mapper_args__ = {"polymorphic_identity": "memo"}
+
+
+def document():
+    return {"tags": [3, 1, 2], "people": [{"name": "ann"}]}
+
+
+EDITS = {
+    dict: {
+        "__delitem__": ["name"],
+        "__ior__": [{"age": 7}],
+        "__setitem__": ["name", "bob"],
+        "clear": [],
+        "pop": ["name"],
+        "popitem": [],
+        "setdefault": ["age", 7],
+        "update": [{"age": 7}],
+    },
+    list: {
+        "__delitem__": [0],
+        "__iadd__": [[4]],
+        "__imul__": [2],
+        "__setitem__": [slice(0, 2), [9]],
+        "append": [4],
+        "clear": [],
+        "extend": [[4]],
+        "insert": [0, 4],
+        "pop": [],
+        "remove": [1],
+        "reverse": [],
+        "sort": [],
+    },
+}
+
+
+@pytest.fixture
+def session(database):
+    Base.metadata.create_all(database)
+    with orm.Session(database) as made:
+        made.add(Memo(id=1, data=document(), mutable=document()))
+        made.commit()
+        yield made
+
+
+def saved(session, column=Note.data, key=1):
+    session.commit()
+    return session.scalar(sa.select(column).where(Note.id == key))
+
+
+def test_every_edit_is_saved(session):
+    for kind, methods in EDITS.items():
+        reads = {"copy", "count", "fromkeys", "get", "index", "items", "keys", "values"}
+        assert {name for name in dir(kind) if not name.startswith("_")} <= {*methods, *reads}
+
+        for name, arguments in methods.items():
+            note, expected = session.get(Note, 1), document()
+            for value in note.data, expected:
+                operator.methodcaller(name, *arguments)(value["tags"] if kind is list else value["people"][0])
+            assert saved(session) == expected != document(), name
+
+            note.data = document()
+            session.commit()
+
+
+def test_an_edit_outlives_the_last_reference_to_its_object(session):
+    data = session.get(Note, 1).data
+    gc.collect()
+    data["tags"].clear()
+    del data
+    gc.collect()
+    assert saved(session)["tags"] == []
+
+
+def test_edits_around_flushes(session):
+    note = Note(id=2)
+    session.add(note)
+    session.flush()
+
+    data = note.data
+    tags = data["tags"] = []
+    tags.append(1)
+    assert session.scalar(sa.select(Note.data).where(Note.id == 2)) == {"tags": [1]}
+
+    data["tags"].append(2)
+    session.flush()
+    session.refresh(note)
+    note.data["tags"].append(3)
+    assert saved(session, key=2) == {"tags": [1, 2, 3]}
+
+
+def test_a_shallow_copy_shares_its_members(session):
+    note = session.get(Note, 1)
+    note.data = data = dict(note.data)
+    data["tags"].append(4)
+    assert saved(session)["tags"] == [3, 1, 2, 4]
+
+
+def test_a_flush_separates_rows_that_share_a_value(session):
+    first = session.get(Note, 1)
+    second = Note(id=2, data=first.data)
+    session.add(second)
+    session.flush()
+
+    second.data["tags"].clear()
+    assert (saved(session), saved(session, key=2)["tags"]) == (document(), [])
+
+
+def test_an_equal_value_of_another_type_is_saved(session):
+    note = session.get(Note, 1)
+    note.data = {**note.data, "tags": [3, True, 2]}
+    assert saved(session)["tags"][1] is True
+
+
+def test_detached_and_pickled_objects(session):
+    note = session.get(Note, 1)
+    session.close()
+    note.data["tags"].append(4)
+    session.add(note)
+    assert saved(session)["tags"] == [3, 1, 2, 4]
+
+    session.refresh(note)
+    session.close()
+    note = pickle.loads(pickle.dumps(note))
+    note.data["tags"].append(5)
+    session.add(note)
+    assert saved(session)["tags"] == [3, 1, 2, 4, 5]
+
+
+def test_mutable_dict_also_saves_nested_edits(session):
+    note = session.get(Note, 1)
+    note.mutable["age"] = 7
+    session.flush()
+    note.mutable["tags"].clear()
+    assert saved(session, Note.mutable) == {**document(), "age": 7, "tags": []}
+
+
+def test_reads_and_edits_of_other_values_write_nothing(session):
+    note = session.get(Note, 1)
+    former = note.data
+    session.expire(note)
+    former["tags"].clear()
+
+    note.data.setdefault("tags", [])
+    note.data.pop("age", None)
+    copy.deepcopy(note.data)["tags"].clear()
+    copy.copy(note.data).clear()
+    former.clear()
+    assert not session.dirty and note.data == document()
+    assert b"Memo" not in pickle.dumps(note.data)
