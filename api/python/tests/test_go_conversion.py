@@ -179,17 +179,6 @@ def test_backfill_keeps_a_write_that_changes_only_the_case(db: Any, go_column: A
     assert (done["changed"], done["status"], stored(db, "v", "people")) == (1, 1, ["Ann"])
 
 
-@on(["sqlite"])
-def test_a_repeated_backfill_repairs_a_late_write(db: Any, go_column: Any) -> None:
-    create(db, "ann", "bob")
-    late = iter(["select 1", "update people set v = 'eve' where id = 1"])  # by a replica that lacks the index
-    assert backfill_beside(go_column, "search-plaintext", lambda: execute(db, next(late)))["rewrapped"] == 2
-
-    assert backfill(go_column, "search-plaintext") == ({"rewrapped": 1, "current": 1}, "")
-    assert backfill(go_column, "search-plaintext") == ({"current": 2}, "")
-    assert stored(db, "i", "people") == index("eve", "bob")
-
-
 @on(TRANSACTIONAL)
 def test_backfill_reports_bad_rows_and_finishes_the_others(db: Any, go_column: Any) -> None:
     before = ["ann", "ann", VAULT, encrypted("bob"), encrypted(VAULT), encrypted("eve")[:40], None, "zoë"]

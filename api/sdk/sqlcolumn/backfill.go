@@ -43,9 +43,8 @@ type BackfillOptions struct {
 // cannot be checked, so confirm Progress.Cluster and Progress.Tenant. In the phase SearchPlaintext, it stops if the
 // database ignores case or trailing spaces and the values are not normalized, because the index matches exactly.
 //
-// Afterward it scans the rows again, and fails if one still lacks its index, or holds plaintext instead of ciphertext or
-// the reverse. That scan uses no key, so it misses an outdated index or binding that a program in an earlier phase wrote
-// behind the backfill. Repeat Backfill from the start until Progress.Rewrapped and Progress.Changed are zero.
+// Afterward it decrypts the whole column again, also if it has resumed. It fails if a row's form, index or binding is
+// wrong, as it is after a write by a program in an earlier phase.
 func (c *Column) Backfill(ctx context.Context, db DB, opts BackfillOptions) (Progress, error) {
 	progress := c.startProgress(ctx, opts.RewrapOptions)
 	if err := c.checkBackfill(db, opts); err != nil {
@@ -248,23 +247,51 @@ func (b *backfill) checkRoom(ctx context.Context, writer *rowWriter) error {
 	return checkWidth("column", writer.valueWidth, encrypted[0].String)
 }
 
-func (b *backfill) checkEnd(ctx context.Context, t *table, after any, leftOut bool) error {
+// checkEnd ignores where the run started, because no interrupted run has checked the earlier rows.
+func (b *backfill) checkEnd(ctx context.Context, pages *pager, _ any, leftOut bool) error {
 	if leftOut {
 		return nil
 	}
 
-	missed := 0
-	err := t.scan(ctx, after, func(row *storedRow) {
-		if !b.isFinished(row.stored) {
-			missed++
-		}
-	})
+	missed, err := b.countUnfinished(ctx, pages.table)
+	if err == nil && missed == 0 {
+		missed, err = b.countOutdated(ctx, pages)
+	}
 	if err != nil || missed == 0 {
 		return err
 	}
-	return fmt.Errorf("%d rows were not converted, because a program in another phase wrote them or paging by the key "+
+
+	return fmt.Errorf("%d rows are not converted, because a program in another phase wrote them or paging by the key "+
 		"%s missed them; finish the deployment and run Backfill again from the start, and if this repeats, set "+
-		"BackfillOptions.Key to a unique integer column", missed, t.cfg.Key)
+		"BackfillOptions.Key to a unique integer column", missed, pages.cfg.Key)
+}
+
+// countUnfinished counts the rows that have the wrong form. It also sees those that paging misses.
+func (b *backfill) countUnfinished(ctx context.Context, t *table) (count int, err error) {
+	err = t.scan(ctx, nil, func(row *storedRow) {
+		if !b.isFinished(row.stored) {
+			count++
+		}
+	})
+	return count, err
+}
+
+// countOutdated counts the rows that another backfill would write or reject. It pages, because a statement that stayed
+// open while a node is called would block SQLite's writers.
+func (b *backfill) countOutdated(ctx context.Context, pages *pager) (count int, err error) {
+	err = pages.forEachPage(ctx, nil, func(page []*storedRow) error {
+		if err := b.convert(ctx, page); err != nil {
+			return err
+		}
+
+		for _, row := range page {
+			if row.failure != nil || row.wanted != row.stored {
+				count++
+			}
+		}
+		return nil
+	})
+	return count, err
 }
 
 // isFinished reports whether a row has the form that the backfill aims at. It uses no key.

@@ -102,7 +102,7 @@ func (r *rewrap) checkStart(ctx context.Context, writer *rowWriter, firstPage []
 }
 
 // checkEnd catches what the checks of the key cannot foresee, such as a row whose key changed during the run.
-func (r *rewrap) checkEnd(ctx context.Context, t *table, after any, leftOut bool) error {
+func (r *rewrap) checkEnd(ctx context.Context, pages *pager, after any, leftOut bool) error {
 	if err := checkNotRotated(ctx, r.app.Client(), r.cfg.Context, r.activeKey); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (r *rewrap) checkEnd(ctx context.Context, t *table, after any, leftOut bool
 	}
 
 	missed := 0
-	err := t.scan(ctx, after, func(row *storedRow) {
+	err := pages.scan(ctx, after, func(row *storedRow) {
 		if !r.versions[versionOf(row.stored.value.String)] {
 			missed++
 		}
@@ -121,7 +121,7 @@ func (r *rewrap) checkEnd(ctx context.Context, t *table, after any, leftOut bool
 	}
 	return fmt.Errorf("%d rows were not rewrapped, because they changed during the run or paging by the key %s "+
 		"missed them; run Rewrap again from the start, and if this repeats, set RewrapOptions.Key to a unique "+
-		"integer column", missed, t.cfg.Key)
+		"integer column", missed, pages.cfg.Key)
 }
 
 // protection is what a ciphertext's header says about its encryption.

@@ -58,8 +58,8 @@ type rewrite interface {
 	convert(ctx context.Context, page []*storedRow) error
 	// checkStart runs before the first write, when the first page has been converted.
 	checkStart(ctx context.Context, writer *rowWriter, firstPage []*storedRow) error
-	// checkEnd runs after the last page. If no row was left out on purpose, it verifies the table without paging.
-	checkEnd(ctx context.Context, t *table, after any, leftOut bool) error
+	// checkEnd runs after the last page. If no row was left out on purpose, it verifies the table.
+	checkEnd(ctx context.Context, pages *pager, after any, leftOut bool) error
 }
 
 // startProgress returns the progress of a rewrite that has read no row.
@@ -111,7 +111,7 @@ func (c *Column) walk(ctx context.Context, t *table, job rewrite, opts RewrapOpt
 	})
 
 	if err == nil {
-		err = job.checkEnd(ctx, t, opts.After, len(failures) > 0)
+		err = job.checkEnd(ctx, pages, opts.After, len(failures) > 0)
 	}
 	return progress, errors.Join(append([]error{c.wrap(err)}, failures...)...)
 }

@@ -59,6 +59,7 @@ type options struct {
 	decrypt, pause bool
 	handle         string
 	pageRows       int
+	after          any
 }
 
 func main() {
@@ -104,6 +105,7 @@ func parseFlags() *options {
 	flag.BoolVar(&o.count, "count", false, "print the number of rows by key version")
 	flag.StringVar(&o.handle, "handle", "db", "what -rewrap and -count work on: db, tx, begun (a connection in a transaction) or minimal")
 	flag.IntVar(&o.pageRows, "page-rows", 0, "rows that -rewrap reads at a time")
+	flag.Func("after", "make -backfill resume after this key", func(s string) error { o.after = s; return nil })
 	flag.BoolVar(&o.backfill, "backfill", false, "backfill the column and print the totals")
 	flag.BoolVar(&o.decrypt, "decrypt", false, "make -backfill store plaintext")
 	flag.BoolVar(&o.pause, "pause", false, "before each transaction of -backfill, print a line and wait for one, or for the input's end")
@@ -268,7 +270,7 @@ func maintain(ctx context.Context, db *sql.DB, column *sqlcolumn.Column, o *opti
 	var totals sqlcolumn.Progress
 	var err error
 	if o.backfill {
-		totals, err = column.Backfill(ctx, handle, sqlcolumn.BackfillOptions{PageRows: o.pageRows, Decrypt: o.decrypt})
+		totals, err = column.Backfill(ctx, handle, sqlcolumn.BackfillOptions{After: o.after, PageRows: o.pageRows, Decrypt: o.decrypt})
 	} else {
 		totals, err = column.Rewrap(ctx, handle, sqlcolumn.RewrapOptions{PageRows: o.pageRows})
 	}

@@ -63,7 +63,7 @@ def _rebinding(engine: Any, attribute: Any) -> Walk:
         return [convert(row) for row in chunk]
 
     rows = Rows(engine, source, extra)
-    return Walk(rows, lambda: require_keys(rows, convert_all), convert_all)
+    return Walk(rows, lambda: require_keys(rows, convert_all), convert_all, recheck=True)
 
 
 def rewrap(
@@ -136,6 +136,9 @@ def backfill(
     matches. If the column has neither, it checks the other encrypted columns. A table with neither proceeds. It does
     not wait for message keys.
 
+    Afterward it decrypts the whole column again, and raises RewrapError if a row's form, index or binding is wrong, as
+    it is after a write by a replica with an earlier definition.
+
     ``decrypt`` reverses a conversion: it stores the values of a converting column as plaintext.
     """
     row_bound = getattr(column, "row_binding", None)
@@ -149,4 +152,5 @@ def backfill(
     indexes = [index for indexed, index in blind_index.pairs_of(source.table) if indexed.key == source.key]
     rows = Rows(engine, source, indexes)
     conversion = Backfill(rows, source, kind, decrypt)
-    return Walk(rows, conversion.precheck, conversion.convert, conversion.widest).run(after, chunk_size, progress)
+    walk = Walk(rows, conversion.precheck, conversion.convert, conversion.widest, recheck=True)
+    return walk.run(after, chunk_size, progress)

@@ -181,14 +181,20 @@ class Rows:
 class Walk:
     """Applies a conversion to rows. ``widest`` takes its place in the first check of the column's width.
 
-    ``precheck`` runs before the first row is converted, and raises if the rewrite must not start.
+    ``precheck`` runs before the first row is converted, and raises if the rewrite must not start. With ``recheck``, a
+    second pass verifies that the conversion would change no row of the table.
     """
 
     def __init__(
-        self, rows: Rows, precheck: Callable[[], object], convert: Convert, widest: Optional[Convert] = None
+        self,
+        rows: Rows,
+        precheck: Callable[[], object],
+        convert: Convert,
+        widest: Optional[Convert] = None,
+        recheck: bool = False,
     ) -> None:
         self._rows, self._convert, self._widest = rows, convert, widest or convert
-        self._precheck = precheck
+        self._precheck, self._recheck = precheck, recheck
         self._name = f"{rows.source.table.name}.{rows.source.name}"
         self._done = Progress()
         self._started = False  # whether a row may have been written
@@ -205,11 +211,10 @@ class Walk:
             if report:
                 report(self._done)
 
-        self._require_complete()
         return self._done
 
     def _steps(self, after: Optional[Key], size: int) -> Iterator[bool]:
-        """Checks the column, and then yields after each chunk."""
+        """Checks the column, yields after each chunk, and checks the result."""
         rows = self._rows
         rows.check()
         self._start()
@@ -223,6 +228,10 @@ class Walk:
             self._started = True
             self._rewrite(writer, chunk)
             yield True
+
+        self._require_complete()
+        if self._recheck:
+            self._require_converted(size)
 
     def _start(self) -> None:
         """Records whose credential is configured, and runs the precheck."""
@@ -310,3 +319,15 @@ class Walk:
         error = _error("; ".join(problems), "; ".join(["all other rows are done", *hints]), done, self._first_error)
         error.retryable = error.retryable or not done.failed
         raise error
+
+    def _require_converted(self, size: int) -> None:
+        """Converts every row again, without writing. That includes the rows of the run that this one resumes."""
+        chunks = self._rows.chunks(None, size)
+        missed = sum(bool(change) for chunk in chunks for change in self._convert(chunk))
+        if missed:
+            raise _error(
+                f"{missed} rows of {self._name} are not converted, as when a replica has another column definition",
+                "finish the deployment on all replicas, and run the backfill again from the start",
+                replace(self._done, last_key=None),
+                None,
+            )
