@@ -109,11 +109,14 @@ def test_edits_around_flushes(session):
     tags.append(1)
     assert session.scalar(sa.select(Note.data).where(Note.id == 2)) == {"tags": [1]}
 
+    others = data.setdefault("others", [])
     data["tags"].append(2)
+    session.flush()
+    others.append(1)
     session.flush()
     session.refresh(note)
     note.data["tags"].append(3)
-    assert saved(session, key=2) == {"tags": [1, 2, 3]}
+    assert saved(session, key=2) == {"tags": [1, 2, 3], "others": [1]}
 
 
 def test_a_shallow_copy_shares_its_members(session):
@@ -152,6 +155,15 @@ def test_detached_and_pickled_objects(session):
     note.data["tags"].append(5)
     session.add(note)
     assert saved(session)["tags"] == [3, 1, 2, 4, 5]
+
+
+def test_an_object_that_is_declared_to_be_stored(session):
+    session.close()
+    note = Memo(id=1, data=document())
+    orm.make_transient_to_detached(note)
+    session.add(note)
+    note.data["tags"].clear()
+    assert saved(session)["tags"] == []
 
 
 def test_mutable_dict_also_saves_nested_edits(session):

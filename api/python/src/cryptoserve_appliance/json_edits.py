@@ -1,8 +1,9 @@
 """Makes the ORM save an in-place edit of an encrypted JSON value, at any depth.
 
-A loaded value consists of dicts and lists that mark their attribute as modified. Whatever the application assigns or
-inserts is kept as it is, because the attribute is then modified already. The flush that writes it replaces it by a
-tracked copy. So every edit that is visible through the attribute is saved, and a flush compares no unchanged values.
+A loaded value consists of dicts and lists whose methods mark their attribute as modified, so a flush compares no
+unchanged values. Whatever the application assigns or inserts is kept as it is, because the attribute is then modified
+already. The flush that writes it replaces it by a tracked copy. Following the original instead would overwrite rows
+whenever an application reuses one dict for several of them.
 """
 
 from __future__ import annotations
@@ -71,8 +72,13 @@ class TrackedDict(_Tracked, Dict[str, Any]):
     clear = _edit(dict.clear)
     pop = _edit(dict.pop, only_if_resized=True)
     popitem = _edit(dict.popitem)
-    setdefault = _edit(dict.setdefault, only_if_resized=True)
     update = _edit(dict.update)
+
+    def setdefault(self, key: str, default: Any = None) -> Any:
+        """Returns a tracked member, which stays part of the value after a flush."""
+        if key not in self:
+            self[key] = default if self.attribute is None else _track(default, self.attribute)
+        return self[key]
 
 
 class TrackedList(_Tracked, List[Any]):
@@ -130,6 +136,10 @@ def _watch(mapper: Any, _model: Any) -> None:
     def flushed(_mapper: Any, _connection: Any, state: Any) -> None:
         refreshed(state, None)
 
+    def attached(_session: Any, state: Any) -> None:
+        if state.mapper is mapper:  # make_transient_to_detached declares the application's values to be stored
+            refreshed(state, None, [key for key in state.unmodified if not isinstance(state.dict.get(key), _Tracked)])
+
     def pickled(state: Any, stored: Dict[str, Any]) -> None:
         stored[_PICKLED] = {key: state.dict.get(key) for key in keys}
 
@@ -147,6 +157,7 @@ def _watch(mapper: Any, _model: Any) -> None:
     }
     for name, listener in listeners.items():
         event.listen(mapper, name, listener, raw=True)
+    event.listen(orm.Session, "detached_to_persistent", attached, raw=True)
 
 
 def install() -> None:
