@@ -67,3 +67,16 @@ def test_go(db, go_column, phase, options, value):
 
     assert go.backfill(go_column, *phase) == ({"rewrapped": 1, "current": 1}, "")
     assert_indexed(db, options)
+
+
+@on(["sqlite"])
+def test_a_resumed_backfill_names_an_earlier_bad_row(db, go_column):
+    go.create(db, "ann", "bob")
+    source = column({"strict": False})
+    backfill(db, source)
+    execute(db, "update people set v = substr(v, 1, 60) where id = 1")
+
+    with pytest.raises(RewrapError, match="could not be converted") as caught:
+        backfill(db, source, after=(1,))
+    assert caught.value.progress.failed == ((1,),)
+    assert "check row 1:" in go.backfill(go_column, "accept-plaintext", "-after", "1")[1]

@@ -276,8 +276,8 @@ func (b *backfill) countUnfinished(ctx context.Context, t *table) (count int, er
 	return count, err
 }
 
-// countOutdated counts the rows that another backfill would write or reject. It pages, because a statement that stayed
-// open while a node is called would block SQLite's writers.
+// countOutdated counts the rows that another backfill would write, and fails at one that it would reject. It pages,
+// because a statement that stayed open while a node is called would block SQLite's writers.
 func (b *backfill) countOutdated(ctx context.Context, pages *pager) (count int, err error) {
 	err = pages.forEachPage(ctx, nil, func(page []*storedRow) error {
 		if err := b.convert(ctx, page); err != nil {
@@ -285,7 +285,10 @@ func (b *backfill) countOutdated(ctx context.Context, pages *pager) (count int, 
 		}
 
 		for _, row := range page {
-			if row.failure != nil || row.wanted != row.stored {
+			if row.failure != nil {
+				return fmt.Errorf("check row %s: %w", keyText(row.key), row.failure)
+			}
+			if row.wanted != row.stored {
 				count++
 			}
 		}

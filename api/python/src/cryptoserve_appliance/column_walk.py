@@ -322,12 +322,23 @@ class Walk:
 
     def _require_converted(self, size: int) -> None:
         """Converts every row again, without writing. That includes the rows of the run that this one resumes."""
-        chunks = self._rows.chunks(None, size)
-        missed = sum(bool(change) for chunk in chunks for change in self._convert(chunk))
-        if missed:
+        self._started = True
+        outdated = 0
+        errors: Dict[Key, Exception] = {}
+        for chunk in self._rows.chunks(None, size):
+            for row, change in zip(chunk, self._convert(chunk)):
+                if isinstance(change, CryptoServeError):
+                    errors[self._rows.key(row)] = change
+                elif change:
+                    outdated += 1
+
+        self._done = replace(self._done, failed=tuple(errors))
+        self._first_error = next(iter(errors.values()), None)
+        if outdated:
             raise _error(
-                f"{missed} rows of {self._name} are not converted, as when a replica has another column definition",
+                f"{outdated} rows of {self._name} are not converted, as when a replica has another column definition",
                 "finish the deployment on all replicas, and run the backfill again from the start",
-                replace(self._done, last_key=None),
+                self._done,
                 None,
             )
+        self._require_complete()
