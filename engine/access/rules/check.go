@@ -236,10 +236,10 @@ func isScalar(t *types.Type) bool {
 	}
 }
 
-// isDynamic reports whether a checked rule reads the data size or the time.
-func isDynamic(checked *ast.AST) bool {
+// reads reports whether a checked rule references a variable.
+func reads(checked *ast.AST, name string) bool {
 	for _, r := range checked.ReferenceMap() {
-		if r.Name == SizeName || r.Name == nowName {
+		if r.Name == name {
 			return true
 		}
 	}

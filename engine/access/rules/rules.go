@@ -16,8 +16,9 @@ import (
 
 // Rule is a compiled rule. It is immutable and safe for concurrent use.
 type Rule struct {
-	program cel.Program
-	dynamic bool
+	program   cel.Program
+	readsSize bool
+	readsTime bool
 }
 
 // Compile compiles a rule. It returns fault.Malformed, with the position if known, if the text is empty, has a syntax
@@ -52,7 +53,9 @@ func newRule(e *cel.Env, checked *cel.Ast) (*Rule, error) {
 		// Constant folding failed, so every evaluation would fail too.
 		return nil, fault.Wrap(fault.Malformed, "rules.compile", "a constant expression in the rule cannot be evaluated", err)
 	}
-	return &Rule{program: p, dynamic: isDynamic(checked.NativeRep())}, nil
+
+	tree := checked.NativeRep()
+	return &Rule{program: p, readsSize: reads(tree, SizeName), readsTime: reads(tree, nowName)}, nil
 }
 
 // check parses and type-checks a rule, and enforces the limits.
@@ -99,7 +102,10 @@ func check(text string) (*cel.Env, *cel.Ast, error) {
 
 // Dynamic reports whether the rule reads the "data.size" or "now" variable. If it does not, its result depends only on
 // the algorithm, context, identity, operation and operation class, and may be cached.
-func (r *Rule) Dynamic() bool { return r.dynamic }
+func (r *Rule) Dynamic() bool { return r.readsSize || r.readsTime }
+
+// ReadsTime reports whether the rule reads the "now" variable, so that its result is valid only for one instant.
+func (r *Rule) ReadsTime() bool { return r.readsTime }
 
 // Eval reports whether the rule allows an operation. It returns fault.Forbidden if evaluation fails because of division
 // by zero, overflow, a missing key or index, a failed conversion, or exceeding CostLimit. The error names the cause

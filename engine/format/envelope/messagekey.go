@@ -92,7 +92,7 @@ func ParseHead(b []byte) (Frame, error) {
 // from the data key dek. If the ciphertext's format or algorithm does not support message keys, or dek has the wrong
 // length, it returns ErrCommitment after doing the same work as for a wrong key.
 func (f *Frame) MessageKey(dek []byte) ([]byte, error) {
-	if f.Format != 4 || f.Stream || !HasMessageKeys(f.Algorithm) || len(dek) != KeyBytes {
+	if !f.MayShareKey() || len(dek) != KeyBytes {
 		f.OpenDecoy(nil)
 		return nil, ErrCommitment
 	}
@@ -106,4 +106,31 @@ func (f *Frame) MessageKey(dek []byte) ([]byte, error) {
 	}
 	key, _ := splitCommitment(okm)
 	return key, nil
+}
+
+// MayShareKey reports whether other ciphertexts may have the same message key. They then have the same Head.
+func (f *Frame) MayShareKey() bool { return f.Format == 4 && !f.Stream && HasMessageKeys(f.Algorithm) }
+
+// Head returns the bytes that precede the nonce, which together with the key version determine the message key. The
+// caller must not modify them.
+func (f *Frame) Head() []byte { return concat(f.prefix, f.Encapsulated) }
+
+// MessageCipher is like MessageKey, but returns the cipher for OpenWith.
+func (f *Frame) MessageCipher(dek []byte) (cipher.AEAD, error) {
+	key, err := f.MessageKey(dek)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(key)
+
+	return aead.NewGCM(key)
+}
+
+// OpenWith is Open with the MessageCipher of a ciphertext that has the same Head. It returns ErrTag on failure.
+func (f *Frame) OpenWith(dst []byte, messageCipher cipher.AEAD, associated []byte) ([]byte, error) {
+	plaintext, err := messageCipher.Open(dst, nil, f.body, concat(f.prefix, associated))
+	if err != nil {
+		return nil, ErrTag
+	}
+	return plaintext, nil
 }

@@ -1,12 +1,6 @@
 package transitcipher
 
 import (
-	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/hmac"
-	"crypto/sha256"
-
-	"cryptoserve/engine/crypto/aead"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
 )
@@ -34,65 +28,48 @@ var (
 	errConvergent = fault.BadField("associated_data", "cannot be used with convergent encryption")
 )
 
+// UsesContext reports whether each derivation context has its own key.
+func (p Params) UsesContext() bool { return p.Derived || p.Convergent }
+
 // CheckContext returns fault.Malformed if the key requires a derivation context and there is none. A key that is not
 // derived ignores the context.
 func (p Params) CheckContext(context []byte) error {
-	if (p.Derived || p.Convergent) && len(context) == 0 {
+	if p.UsesContext() && len(context) == 0 {
 		return errNoContext
 	}
 	return nil
 }
 
-// Seal encrypts plaintext and appends the body to dst. It returns fault.Malformed for a missing derivation context, and
-// for associated data with convergent encryption.
-func (p Params) Seal(dst, key, context, plaintext, associated []byte) ([]byte, error) {
-	if !p.Derived && !p.Convergent {
-		return aead.Seal(dst, p.Algorithm, key, plaintext, associated)
-	}
+// CheckAssociatedData returns fault.Malformed if the key cannot encrypt with the associated data.
+func (p Params) CheckAssociatedData(associated []byte) error {
 	if p.Convergent && len(associated) != 0 {
-		return nil, errConvergent
+		return errConvergent
 	}
-	okm, err := p.derive(key, context)
+	return nil
+}
+
+// Seal encrypts one message; see NewCipher and Cipher.Seal.
+func (p Params) Seal(dst, key, context, plaintext, associated []byte) ([]byte, error) {
+	if err := p.CheckAssociatedData(associated); err != nil {
+		return nil, err
+	}
+
+	c, err := p.NewCipher(key, context)
 	if err != nil {
 		return nil, err
 	}
-	defer clear(okm)
-	key, nonceKey := okm[:len(key)], okm[len(key):]
-	if !p.Convergent {
-		return aead.Seal(dst, p.Algorithm, key, plaintext, associated)
-	}
-	h := hmac.New(sha256.New, nonceKey)
-	h.Write(plaintext)
-	return aead.SealWithNonce(dst, p.Algorithm, key, h.Sum(nil)[:nonceBytes], plaintext)
+	defer c.Destroy()
+
+	return c.Seal(dst, plaintext, associated)
 }
 
-// SharedCipher returns an AEAD that produces the same bodies as Seal, without repeating the key setup for each message.
-// It generates its own nonces. SharedCipher returns nil unless the key is an AES key that is not derived.
-func (p Params) SharedCipher(key []byte) (cipher.AEAD, error) {
-	if p.Derived || p.Convergent || p.Algorithm == algs.ChaCha20Poly1305 || len(key) != aead.KeyBytes(p.Algorithm) {
-		return nil, nil
-	}
-	return aead.NewGCM(key)
-}
-
-// Open decrypts a body and appends the plaintext to dst. It returns fault.Malformed for a missing derivation context,
-// and aead.ErrOpen if authentication fails.
+// Open decrypts one message; see NewCipher and Cipher.Open.
 func (p Params) Open(dst, key, context, body, associated []byte) ([]byte, error) {
-	if p.Derived || p.Convergent {
-		okm, err := p.derive(key, context)
-		if err != nil {
-			return nil, err
-		}
-		defer clear(okm)
-		key = okm[:len(key)]
-	}
-	return aead.Open(dst, p.Algorithm, key, body, associated)
-}
-
-// derive returns the encryption key of a derivation context, followed by its key for convergent nonces.
-func (p Params) derive(key, context []byte) ([]byte, error) {
-	if err := p.CheckContext(context); err != nil {
+	c, err := p.NewCipher(key, context)
+	if err != nil {
 		return nil, err
 	}
-	return hkdf.Key(sha256.New, key, nil, string(context), len(key)+nonceKeyBytes)
+	defer c.Destroy()
+
+	return c.Open(dst, body, associated)
 }

@@ -20,11 +20,12 @@ import (
 // holds the part of the rule input that is the same for every call.
 //
 // Static policies depend on neither data size nor time, so they are evaluated once per algorithm. Dynamic policies are
-// evaluated on every call.
+// evaluated on every call, unless a Memo holds their result.
 type Set struct {
 	Static, Dynamic []*Compiled
 	Input           rules.Input // without algorithm, size and time
 	verdicts        atomic.Pointer[[]*staticVerdict]
+	bySize, byTime  []*Compiled // the dynamic policies that read only the size, and those that read the time
 }
 
 // staticVerdict is the result of the static policies for an algorithm.
@@ -37,9 +38,10 @@ type staticVerdict struct {
 
 // Result accumulates the results of several policies.
 type Result struct {
-	Denial   error
-	Warnings []string
-	unmet    []string // names of violated policies, for the audit record
+	Denial    error
+	Warnings  []string
+	unmet     []string // names of violated policies, for the audit record
+	unmetList string   // the same names, separated by commas
 }
 
 // Add evaluates one policy and records its result.
@@ -55,6 +57,8 @@ func (f *Result) Add(s *Compiled, in *rules.Input) (met bool, err error) {
 // addUnmet records a policy violation according to its enforcement level.
 func (f *Result) addUnmet(s *Compiled) {
 	f.unmet = append(f.unmet, s.Name)
+	f.unmetList = strings.Join(f.unmet, ",")
+
 	switch s.Enforcement {
 	case entity.EnforceNone:
 	case entity.EnforceWarn:
@@ -68,11 +72,25 @@ func (f *Result) addUnmet(s *Compiled) {
 
 // recordUnmet adds the names of violated policies to the audit record, without duplicates.
 func (f *Result) recordUnmet(r *audit.Record) {
+	if r.Policies == f.unmetList { // as for every item of a batch after the first
+		return
+	}
+
 	for _, name := range f.unmet {
 		if !slices.Contains(strings.Split(r.Policies, ","), name) {
 			r.Policies = strings.TrimPrefix(r.Policies+","+name, ",")
 		}
 	}
+}
+
+// resultOf returns the result of violating the given policies, in the order of the set.
+func (c *Set) resultOf(violated []*Compiled) (result Result) {
+	for _, s := range c.Dynamic {
+		if slices.Contains(violated, s) {
+			result.addUnmet(s)
+		}
+	}
+	return result
 }
 
 // NewSet returns nil if no policy applies to the action in the context.
@@ -84,10 +102,14 @@ func NewSet(
 	for _, s := range policies {
 		switch s := s.Scoped(context, action, class); {
 		case s == nil:
-		case s.Dynamic():
-			c.Dynamic = append(c.Dynamic, s)
-		default:
+		case !s.Dynamic():
 			c.Static = append(c.Static, s)
+		case s.Rule.ReadsTime():
+			c.Dynamic = append(c.Dynamic, s)
+			c.byTime = append(c.byTime, s)
+		default:
+			c.Dynamic = append(c.Dynamic, s)
+			c.bySize = append(c.bySize, s)
 		}
 	}
 	if len(c.Static)+len(c.Dynamic) == 0 {
@@ -153,25 +175,44 @@ const SizeUnknown = -1
 // never sees those messages, so every policy that depends on size or time counts as violated.
 const SizeClientSide = -2
 
-// Check evaluates the policies for an algorithm and data size. It reads the clock only for dynamic policies.
-func (c *Set) Check(row algs.Row, size int, clock func() time.Time, r *audit.Record) (warnings []string, err error) {
-	v := c.verdictFor(row)
-	v.recordUnmet(r)
-	if v.Denial != nil || len(c.Dynamic) == 0 || size == SizeUnknown {
-		return v.Warnings, v.Denial
+// Check evaluates the policies for an algorithm and data size. It reads the clock only if a policy needs it. memo may
+// be nil.
+func (c *Set) Check(memo *Memo, row algs.Row, size int, clock func() time.Time, r *audit.Record) (warnings []string, err error) {
+	static := c.verdictFor(row)
+	static.recordUnmet(r)
+	if static.Denial != nil || len(c.Dynamic) == 0 || size == SizeUnknown {
+		return static.Warnings, static.Denial
 	}
-	in := v.input
-	in.Bytes, in.Time = int64(size), clock()
-	var now Result
-	for _, s := range c.Dynamic {
-		if size == SizeClientSide {
-			now.addUnmet(s)
-		} else {
-			_, _ = now.Add(s, &in) // the outcome is recorded in now
+
+	dynamic := c.checkDynamic(memo, sizedInput{static, size}, clock)
+	dynamic.recordUnmet(r)
+	return append(slices.Clip(static.Warnings), dynamic.Warnings...), dynamic.Denial
+}
+
+// checkDynamic returns the result of the dynamic policies.
+func (c *Set) checkDynamic(memo *Memo, sized sizedInput, clock func() time.Time) Result {
+	if sized.size == SizeClientSide {
+		return c.resultOf(c.Dynamic)
+	}
+
+	verdict := memo.verdictFor(c, sized)
+	if len(c.byTime) == 0 {
+		return verdict.Result
+	}
+
+	in := sized.input()
+	in.Time = clock()
+	return c.resultOf(slices.Concat(verdict.violated, violations(c.byTime, in)))
+}
+
+// violations returns the policies that an input violates. An evaluation error counts as a violation.
+func violations(policies []*Compiled, in *rules.Input) (violated []*Compiled) {
+	for _, s := range policies {
+		if met, err := s.Evaluate(in); !met || err != nil {
+			violated = append(violated, s)
 		}
 	}
-	now.recordUnmet(r)
-	return append(slices.Clip(v.Warnings), now.Warnings...), now.Denial
+	return violated
 }
 
 // IsDenial reports whether err was caused by an enforced policy.

@@ -69,7 +69,7 @@ func (s *Service) ProtectWith(
 			if err := s.base.RenewLease(ctx, c, p.Strict()); err != nil {
 				return err
 			}
-			again, err := s.RecheckEncrypt(c, action, p, row, choice, r.In, r)
+			again, err := s.RecheckEncrypt(nil, c, action, p, row, choice, r.In, r)
 			if err != nil {
 				return err
 			}

@@ -32,6 +32,13 @@ func (s *Service) attachPolicies(p *Plan, app *entity.Application, action rbac.A
 // adds the names of violated policies to the audit record. If an enforced policy is violated, the error is
 // fault.Forbidden.
 func (s *Service) CheckPolicies(plan *Plan, class keys.Class, algorithm algs.Row, size int, record *audit.Record) (warnings []string, err error) {
+	return s.CheckItemPolicies(nil, plan, class, algorithm, size, record)
+}
+
+// CheckItemPolicies is CheckPolicies for an item of a batch, whose items share memo. memo is nil for a single message.
+func (s *Service) CheckItemPolicies(
+	memo *policyeval.Memo, plan *Plan, class keys.Class, algorithm algs.Row, size int, record *audit.Record,
+) (warnings []string, err error) {
 	policies := plan.protectPolicies
 	if class == keys.Process {
 		policies = plan.processPolicies
@@ -40,5 +47,5 @@ func (s *Service) CheckPolicies(plan *Plan, class keys.Class, algorithm algs.Row
 	if policies == nil {
 		return nil, nil
 	}
-	return policies.Check(algorithm, size, s.now, record)
+	return policies.Check(memo, algorithm, size, s.now, record)
 }

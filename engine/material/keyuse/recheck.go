@@ -5,6 +5,7 @@ import (
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/internal/policyeval"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
 )
@@ -20,7 +21,7 @@ var ErrKeyChanging = fault.New(fault.Unavailable, "engine.encrypt", "the key was
 // operation must restart because its key version is no longer active. It skips the check if no write has changed
 // permissions or keys since the plan was made. Call RenewLease first.
 func (s *Service) recheckProtect(
-	call *usecase.Call, action rbac.Action, plan *Plan, algorithm algs.Row, size int, record *audit.Record,
+	memo *policyeval.Memo, call *usecase.Call, action rbac.Action, plan *Plan, algorithm algs.Row, size int, record *audit.Record,
 ) (bool, error) {
 	if s.store.Epoch() == plan.Epoch {
 		return false, nil
@@ -30,7 +31,7 @@ func (s *Service) recheckProtect(
 	if err != nil {
 		return false, err
 	}
-	if _, err := s.CheckPolicies(current, keys.Protect, algorithm, size, record); err != nil {
+	if _, err := s.CheckItemPolicies(memo, current, keys.Protect, algorithm, size, record); err != nil {
 		return false, err
 	}
 
@@ -38,10 +39,12 @@ func (s *Service) recheckProtect(
 }
 
 // RecheckEncrypt is like recheckProtect, and also confirms that the request may still use a key version that it selected.
+// memo is nil for a single message.
 func (s *Service) RecheckEncrypt(
-	call *usecase.Call, action rbac.Action, plan *Plan, algorithm algs.Row, selector VersionSelector, size int, record *audit.Record,
+	memo *policyeval.Memo, call *usecase.Call, action rbac.Action, plan *Plan, algorithm algs.Row, selector VersionSelector,
+	size int, record *audit.Record,
 ) (superseded bool, err error) {
-	superseded, err = s.recheckProtect(call, action, plan, algorithm, size, record)
+	superseded, err = s.recheckProtect(memo, call, action, plan, algorithm, size, record)
 	if superseded || err != nil {
 		return superseded, err
 	}

@@ -334,8 +334,10 @@ func (s *Service) recheckItems(
 	if s.store.Epoch() == p.Epoch {
 		return false, nil
 	}
+
+	var memo policyeval.Memo
 	for i := range in.Items {
-		again, err = s.keyUse.RecheckEncrypt(c, rbac.EncryptBatch, p, row, schemes(i), len(in.Items[i].Data), r)
+		again, err = s.keyUse.RecheckEncrypt(&memo, c, rbac.EncryptBatch, p, row, schemes(i), len(in.Items[i].Data), r)
 		switch o := &out.Items[i]; {
 		case again || err != nil && !isItemError(err):
 			return again, err
@@ -353,6 +355,9 @@ var ErrBatchCanceled = fault.New(fault.Unavailable, "engine.batch", "the request
 func (s *Service) encryptItems(
 	ctx context.Context, schemes Schemes, p *keyuse.Plan, chosen keyuse.Suite, in *BatchRequest, r *audit.Record,
 ) (BatchResult, error) {
+	shared := newSharedWork()
+	defer shared.release()
+
 	var m Encrypter
 	var current uint32   // the requested version for which m was created
 	var versionErr error // why m cannot be used
@@ -372,15 +377,15 @@ func (s *Service) encryptItems(
 			if versionErr != nil && (!selectable || !isItemError(versionErr)) {
 				return out, versionErr
 			}
-			if err := m.shareMessageKey(); err != nil {
-				return out, fault.Wrap(fault.Internal, "engine.batch", "", err)
+			if err := m.share(shared); err != nil {
+				return out, err
 			}
 		}
 		if versionErr != nil {
 			ends[i], out.Items[i].Err = len(dst), versionErr
 			continue
 		}
-		policyWarnings, err := s.keyUse.CheckPolicies(p, keys.Protect, chosen.Row, len(item.Data), r)
+		policyWarnings, err := s.keyUse.CheckItemPolicies(shared.memo(), p, keys.Protect, chosen.Row, len(item.Data), r)
 		var frame []byte
 		if err == nil {
 			out.Warnings = usecase.MergeWarnings(out.Warnings, policyWarnings)
@@ -427,6 +432,10 @@ func (s *Service) decryptBatch(ctx context.Context, c *usecase.Call, schemes Sch
 	if err := s.base.SpendBudget(c, p.Context.Name, p.Budget, len(in.Items), size); err != nil {
 		return BatchResult{}, err
 	}
+
+	shared := newSharedWork()
+	defer shared.release()
+
 	out := BatchResult{Items: make([]BatchItemResult, len(in.Items)), Dst: in.Dst[:0]}
 	var opened []DecryptedFrame // the successful items, in order
 	ends := make([]int, len(in.Items))
@@ -440,6 +449,7 @@ func (s *Service) decryptBatch(ctx context.Context, c *usecase.Call, schemes Sch
 		out.Dst = growZeroizing(out.Dst, len(item.Data))
 		one := DecryptRequest{
 			Context: in.Context, Ciphertext: item.Data, AssociatedData: item.AssociatedData, Dst: out.Dst[len(out.Dst):],
+			shared: shared,
 		}
 		o, unmet, err := schemes(i).Decrypt(ctx, c, rbac.DecryptBatch, p, one, r.Policies)
 		r.Policies = unmet
@@ -474,7 +484,7 @@ func (s *Service) decryptBatch(ctx context.Context, c *usecase.Call, schemes Sch
 		}
 		o := &opened[0]
 		opened = opened[1:]
-		if item.Err = s.recheckDecrypt(c, rbac.DecryptBatch, p, o, len(in.Items[i].Data), r); item.Err == nil {
+		if item.Err = s.recheckDecrypt(shared.memo(), c, rbac.DecryptBatch, p, o, len(in.Items[i].Data), r); item.Err == nil {
 			s.countDecrypt(o)
 			out.Warnings = usecase.MergeWarnings(out.Warnings, o.Warnings)
 			continue

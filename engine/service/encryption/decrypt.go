@@ -3,6 +3,7 @@ package encryption
 import (
 	"cmp"
 	"context"
+	"crypto/cipher"
 	"errors"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/internal/keyref"
+	"cryptoserve/engine/internal/policyeval"
 	"cryptoserve/engine/material/keyring"
 	"cryptoserve/engine/material/keyuse"
 	"cryptoserve/engine/record/keys"
@@ -28,6 +30,8 @@ type DecryptRequest struct {
 	Dst            []byte // the plaintext is appended to Dst[:0]; may be nil
 	// Input, if not nil, owns Ciphertext and AssociatedData. Decrypt wipes it before it writes the audit record.
 	Input Wiper
+
+	shared *sharedWork
 }
 
 // DecryptResult holds the plaintext. Rewrap is set if the ciphertext should be re-encrypted, because it does not use
@@ -104,7 +108,7 @@ func (s *Service) decrypt(
 		return DecryptResult{}, err
 	}
 	if err = s.base.RenewLease(ctx, c, p.Strict()); err == nil {
-		err = s.recheckDecrypt(c, action, p, &o, len(in.Ciphertext), r)
+		err = s.recheckDecrypt(in.shared.memo(), c, action, p, &o, len(in.Ciphertext), r)
 	}
 	if err != nil {
 		clear(o.Plaintext)
@@ -171,10 +175,10 @@ func (s *Service) OpenFrame(
 		}
 		return o, s.decoyDecrypt(f, in, causeContext)
 	}
-	if o.Warnings, err = s.checkDecryptPolicies(p, f, len(in.Ciphertext), r); err != nil {
+	if o.Warnings, err = s.checkDecryptPolicies(in.shared.memo(), p, f, len(in.Ciphertext), r); err != nil {
 		return o, err
 	}
-	key, cause, err := s.keyForFrame(ctx, p, &o)
+	key, cause, err := s.keyForFrame(ctx, p, &o, in.shared)
 	switch {
 	case err != nil:
 		return o, err
@@ -191,10 +195,13 @@ func (s *Service) OpenFrame(
 
 // openWith decrypts the frame and releases the key.
 func (o *DecryptedFrame) openWith(key frameKey, in *DecryptRequest) (err error) {
-	if o.legacy {
+	switch {
+	case o.legacy:
 		o.Plaintext, err = o.Frame.OpenImported(in.Dst[:0], key.bytes(), in.AssociatedData)
-	} else {
-		o.Plaintext, err = o.Frame.Open(in.Dst[:0], key.bytes(), in.AssociatedData)
+	case key.opener != nil:
+		o.Plaintext, err = o.Frame.OpenWith(in.Dst[:0], key.opener, in.AssociatedData)
+	default:
+		o.Plaintext, err = in.shared.openFrame(o.Version, &o.Frame, key.bytes(), in)
 	}
 	key.release()
 	if err != nil {
@@ -205,12 +212,14 @@ func (o *DecryptedFrame) openWith(key frameKey, in *DecryptRequest) (err error) 
 
 // checkDecryptPolicies evaluates the policies that apply to decrypting f. It uses the algorithm in the ciphertext
 // header and runs before any key lookup, so a denial reveals nothing about keys.
-func (s *Service) checkDecryptPolicies(p *keyuse.Plan, f *envelope.Frame, size int, r *audit.Record) (warnings []string, err error) {
+func (s *Service) checkDecryptPolicies(
+	memo *policyeval.Memo, p *keyuse.Plan, f *envelope.Frame, size int, r *audit.Record,
+) (warnings []string, err error) {
 	row, ok := algs.Of(f.Algorithm, algs.ClassAEAD, algs.ClassHybrid)
 	if !ok {
 		return nil, nil // decryption will fail anyway
 	}
-	return s.keyUse.CheckPolicies(p, keys.Process, row, size, r)
+	return s.keyUse.CheckItemPolicies(memo, p, keys.Process, row, size, r)
 }
 
 func contextMismatch(got, want string) error {
@@ -222,6 +231,7 @@ func contextMismatch(got, want string) error {
 type frameKey struct {
 	cached *keyring.CachedKey[sensitive.Bytes] // a cached data key
 	shared []byte                              // the KEM shared secret of this message
+	opener cipher.AEAD                         // the message key of an earlier item of the batch
 }
 
 func (k *frameKey) bytes() []byte {
@@ -240,7 +250,7 @@ func (k *frameKey) release() {
 
 // keyForFrame returns the key that decrypts a ciphertext. The caller must release the key. If there is no usable key,
 // keyForFrame returns a cause for the audit record, and the caller must fail exactly as it would with a wrong key.
-func (s *Service) keyForFrame(ctx context.Context, p *keyuse.Plan, o *DecryptedFrame) (frameKey, fault.Cause, error) {
+func (s *Service) keyForFrame(ctx context.Context, p *keyuse.Plan, o *DecryptedFrame, shared *sharedWork) (frameKey, fault.Cause, error) {
 	f := &o.Frame
 	if f.OriginalHybrid { // the header has no context, so timing must not reveal keys of other contexts
 		return s.legacyKey(ctx, p, p.Tenant.LegacyKeyUniformTime(f.KeyID), o)
@@ -262,6 +272,9 @@ func (s *Service) keyForFrame(ctx context.Context, p *keyuse.Plan, o *DecryptedF
 		return frameKey{}, "", err
 	}
 	o.KeyID, o.Version = v.ID, v
+	if opener := shared.opener(v, f); opener != nil {
+		return frameKey{opener: opener}, "", nil
+	}
 	if o.Row.Class != algs.ClassHybrid {
 		d, err := s.keyUse.DEKFor(ctx, p, v)
 		return frameKey{cached: d}, "", err
@@ -271,17 +284,17 @@ func (s *Service) keyForFrame(ctx context.Context, p *keyuse.Plan, o *DecryptedF
 		return frameKey{}, "", err
 	}
 	defer private.Release()
-	shared, err := private.Key.Decapsulate(f.Encapsulated)
+	secret, err := private.Key.Decapsulate(f.Encapsulated)
 	if err != nil {
 		return frameKey{}, causeCommitment, nil
 	}
-	return frameKey{shared: shared}, "", nil
+	return frameKey{shared: secret}, "", nil
 }
 
 // recheckDecrypt confirms after a decryption that the subject is still authorized. It skips the check if no relevant
 // write has been applied since the authorization decision p was made. Call RenewLease first.
 func (s *Service) recheckDecrypt(
-	c *usecase.Call, action rbac.Action, p *keyuse.Plan, o *DecryptedFrame, size int, r *audit.Record,
+	memo *policyeval.Memo, c *usecase.Call, action rbac.Action, p *keyuse.Plan, o *DecryptedFrame, size int, r *audit.Record,
 ) error {
 	if s.store.Epoch() == p.Epoch {
 		return nil
@@ -291,9 +304,9 @@ func (s *Service) recheckDecrypt(
 		return err
 	}
 	if o.Version != nil && !keyref.IsFramed(o.Version) {
-		return s.recheckUnframed(now, o, size, r)
+		return s.recheckUnframed(memo, now, o, size, r)
 	}
-	if _, err := s.checkDecryptPolicies(now, &o.Frame, size, r); err != nil {
+	if _, err := s.checkDecryptPolicies(memo, now, &o.Frame, size, r); err != nil {
 		return err
 	}
 	if o.legacy {
@@ -375,8 +388,8 @@ func decryptCause(err error) fault.Cause {
 }
 
 // recheckUnframed completes recheckDecrypt for a ciphertext without a header, under the new authorization decision.
-func (s *Service) recheckUnframed(now *keyuse.Plan, o *DecryptedFrame, size int, r *audit.Record) error {
-	if _, err := s.keyUse.CheckPolicies(now, keys.Process, o.Row, size, r); err != nil {
+func (s *Service) recheckUnframed(memo *policyeval.Memo, now *keyuse.Plan, o *DecryptedFrame, size int, r *audit.Record) error {
+	if _, err := s.keyUse.CheckItemPolicies(memo, now, keys.Process, o.Row, size, r); err != nil {
 		return err
 	}
 	if v := now.Version(o.KeyID); v == nil || !now.MayProcess(v) {

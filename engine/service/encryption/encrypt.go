@@ -22,6 +22,8 @@ type EncryptRequest struct {
 	Dst            []byte // the ciphertext is appended to Dst[:0]; may be nil
 	// Input, if not nil, owns Plaintext and AssociatedData. Encrypt wipes it before it writes the audit record.
 	Input Wiper
+
+	shared *sharedWork
 }
 
 // Wiper zeroizes and releases the buffers of a request. An operation calls it as soon as it has finished reading them,
@@ -85,7 +87,8 @@ func (s *Service) encrypt(
 		if err := s.base.RenewLease(ctx, call, message.plan.Strict()); err != nil {
 			return EncryptResult{}, err
 		}
-		superseded, err := s.keyUse.RecheckEncrypt(call, action, message.plan, message.algorithm, scheme, len(request.Plaintext), record)
+		superseded, err := s.keyUse.RecheckEncrypt(
+			request.shared.memo(), call, action, message.plan, message.algorithm, scheme, len(request.Plaintext), record)
 		if err != nil {
 			return EncryptResult{}, err
 		}
@@ -132,7 +135,7 @@ func (s *Service) encryptMessage(
 		return encryptedMessage{}, err
 	}
 
-	policyWarnings, err := s.keyUse.CheckPolicies(plan, keys.Protect, suite.Row, len(request.Plaintext), record)
+	policyWarnings, err := s.keyUse.CheckItemPolicies(request.shared.memo(), plan, keys.Protect, suite.Row, len(request.Plaintext), record)
 	if err != nil {
 		return encryptedMessage{}, err
 	}
@@ -143,6 +146,10 @@ func (s *Service) encryptMessage(
 		return encryptedMessage{}, err
 	}
 	defer encrypter.release()
+
+	if err := encrypter.share(request.shared); err != nil {
+		return encryptedMessage{}, err
+	}
 
 	ciphertext, err := scheme.Encrypt(ctx, encrypter, request.Dst[:0], request.Plaintext, request.AssociatedData)
 	if err != nil {

@@ -2,7 +2,6 @@ package encryption
 
 import (
 	"context"
-	"crypto/cipher"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kem"
@@ -22,8 +21,8 @@ type Encrypter struct {
 	params  envelope.Params
 	Row     algs.Row
 	DEK     *keyring.CachedKey[sensitive.Bytes] // nil for a key pair or a named key
-	shared  *envelope.Messages                  // set by shareMessageKey for format 4
-	GCM     cipher.AEAD                         // set by shareMessageKey for the transit format
+	shared  *sharedWork
+	sealer  *envelope.Messages // set by share for format 4
 }
 
 // newEncrypter returns an encrypter for the selected key version.
@@ -53,18 +52,23 @@ func (s *Service) newEncrypter(ctx context.Context, plan *keyuse.Plan, algorithm
 	return encrypter, err
 }
 
-// shareMessageKey makes subsequent messages share one message key, instead of deriving a key for each message. The
-// transit format has no message keys, so its messages share only the key setup. The messages must belong to one request,
-// because an observer can tell that their ciphertexts share a key.
-func (e *Encrypter) shareMessageKey() (err error) {
-	switch {
-	case e.DEK == nil:
-	case e.Version.TransitFormat:
-		e.GCM, err = e.Plan.TransitFormat(e.Version).SharedCipher(e.DEK.Key.Reveal())
-	case e.params.Format == 4 && envelope.HasMessageKeys(e.Row.Name):
-		e.shared, err = envelope.NewMessages(e.params, e.DEK.Key.Reveal())
+// share makes subsequent messages use the keys of a batch, instead of deriving a key for each message. It does nothing
+// if shared is nil.
+func (e *Encrypter) share(shared *sharedWork) (err error) {
+	if shared == nil {
+		return nil
 	}
-	return err
+	e.shared = shared
+
+	hasMessageKeys := e.DEK != nil && !e.Version.TransitFormat && e.params.Format == 4 && envelope.HasMessageKeys(e.Row.Name)
+	if !hasMessageKeys {
+		return nil
+	}
+
+	if e.sealer, err = shared.sealer(e.params, e.DEK.Key.Reveal()); err != nil {
+		return fault.Wrap(fault.Internal, "engine.batch", "", err)
+	}
+	return nil
 }
 
 func (e *Encrypter) release() {
@@ -88,8 +92,8 @@ func (e *Encrypter) Encrypt(ctx context.Context, dst, plaintext, associated []by
 	}
 
 	switch {
-	case e.shared != nil:
-		return e.shared.Seal(dst, plaintext, associated), nil
+	case e.sealer != nil:
+		return e.sealer.Seal(dst, plaintext, associated), nil
 	case e.DEK != nil:
 		return WrapEncryptError(envelope.Seal(dst, e.params, e.DEK.Key.Reveal(), plaintext, associated))
 	default:

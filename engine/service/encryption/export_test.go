@@ -1,6 +1,14 @@
 package encryption
 
-import "sync/atomic"
+import (
+	"context"
+	"crypto/cipher"
+	"sync/atomic"
+
+	"cryptoserve/engine/access/rbac"
+	"cryptoserve/engine/material/keyuse"
+	"cryptoserve/engine/usecase"
+)
 
 // CountDecoys returns a counter of subsequent decapsulations with decoy keys.
 func (s *Service) CountDecoys() *atomic.Int64 {
@@ -38,4 +46,28 @@ func (s *Service) BudgetLeft(keyID string) int64 {
 		return m.(*messageBudget).remaining.Load()
 	}
 	return 0
+}
+
+// WorkCounter counts the message keys that the items of a batch decrypt with.
+type WorkCounter struct {
+	Scheme
+
+	Openers map[cipher.AEAD]bool
+}
+
+// NewWorkCounter returns a WorkCounter for the native scheme.
+func (s *Service) NewWorkCounter() *WorkCounter {
+	return &WorkCounter{Scheme: native{s}, Openers: map[cipher.AEAD]bool{}}
+}
+
+func (w *WorkCounter) ForItem(int) Scheme { return w }
+
+func (w *WorkCounter) Decrypt(
+	ctx context.Context, c *usecase.Call, action rbac.Action, p *keyuse.Plan, in DecryptRequest, unmet string,
+) (DecryptedFrame, string, error) {
+	frame, unmet, err := w.Scheme.Decrypt(ctx, c, action, p, in, unmet)
+	for _, opener := range in.shared.openers { // a repeated derivation would have replaced its entry
+		w.Openers[opener] = true
+	}
+	return frame, unmet, err
 }

@@ -268,7 +268,7 @@ func (s *Service) recoverMessageKey(
 			return issuedKey{}, err
 		}
 	}
-	opening, cause, err := s.keyForFrame(ctx, p, &o)
+	opening, cause, err := s.keyForFrame(ctx, p, &o, nil)
 	if err != nil {
 		return issuedKey{}, err
 	}

@@ -20,6 +20,8 @@ type RewrapRequest struct {
 	Ciphertext     []byte
 	AssociatedData []byte
 	Dst            []byte
+
+	shared *sharedWork
 }
 
 // Rewrap decrypts a ciphertext and encrypts the plaintext with the context's active key version. No plaintext leaves
@@ -46,7 +48,7 @@ func (s *Service) rewrap(
 	ctx context.Context, c *usecase.Call, scheme Scheme, action rbac.Action, in *RewrapRequest, r *audit.Record,
 ) (EncryptResult, error) {
 	plain, err := s.decrypt(ctx, c, scheme, action, &DecryptRequest{
-		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData,
+		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData, shared: in.shared,
 	}, r)
 	defer clear(plain.Plaintext)
 	if err == nil {
@@ -57,7 +59,7 @@ func (s *Service) rewrap(
 	}
 	r.Resource = plain.KeyID // the previous key version
 	out, err := s.encrypt(ctx, c, scheme, action, &EncryptRequest{
-		Context: in.Context, Plaintext: plain.Plaintext, AssociatedData: in.AssociatedData, Dst: in.Dst,
+		Context: in.Context, Plaintext: plain.Plaintext, AssociatedData: in.AssociatedData, Dst: in.Dst, shared: in.shared,
 	}, r)
 	out.Warnings = usecase.MergeWarnings(out.Warnings, plain.Warnings)
 	return out, err
@@ -78,6 +80,10 @@ func (s *Service) rewrapBatch(ctx context.Context, c *usecase.Call, schemes Sche
 	if err != nil {
 		return BatchResult{}, s.attributeItems(c, err, schemes, in, r)
 	}
+
+	shared := newSharedWork()
+	defer shared.release()
+
 	out := BatchResult{Items: make([]BatchItemResult, len(in.Items))}
 	work := make([]rewrappedItem, len(in.Items))
 	for i := range in.Items {
@@ -85,7 +91,7 @@ func (s *Service) rewrapBatch(ctx context.Context, c *usecase.Call, schemes Sche
 			return out, ErrBatchCanceled
 		}
 		work[i].record.Policies = r.Policies
-		err := s.rewrapItem(ctx, c, schemes(i), in.request(i), &work[i])
+		err := s.rewrapItem(ctx, c, schemes(i), in.request(i, shared), &work[i])
 		r.Policies = work[i].record.Policies
 		if err != nil && !isItemError(err) {
 			return out, err
@@ -100,7 +106,7 @@ func (s *Service) rewrapBatch(ctx context.Context, c *usecase.Call, schemes Sche
 		w.record.Policies = r.Policies
 		var res EncryptResult
 		if item.Err == nil {
-			res, item.Err = s.finishRewrap(ctx, c, schemes(i), in.request(i), w)
+			res, item.Err = s.finishRewrap(ctx, c, schemes(i), in.request(i, shared), w)
 		}
 		r.Policies = w.record.Policies
 		if item.Err != nil && !isItemError(item.Err) {
@@ -133,9 +139,9 @@ func recordPreviousVersions(r *audit.Record, out *BatchResult) {
 	}
 }
 
-func (in *BatchRequest) request(i int) *RewrapRequest {
+func (in *BatchRequest) request(i int, shared *sharedWork) *RewrapRequest {
 	return &RewrapRequest{
-		Context: in.Context, Ciphertext: in.Items[i].Data, AssociatedData: in.Items[i].AssociatedData,
+		Context: in.Context, Ciphertext: in.Items[i].Data, AssociatedData: in.Items[i].AssociatedData, shared: shared,
 	}
 }
 
@@ -143,7 +149,7 @@ func (in *BatchRequest) request(i int) *RewrapRequest {
 func (s *Service) rewrapItem(ctx context.Context, c *usecase.Call, scheme Scheme, in *RewrapRequest, w *rewrappedItem) error {
 	var err error
 	w.decryptPlan, w.decrypted, err = s.decryptFrame(ctx, c, scheme, rbac.RewrapBatch, &DecryptRequest{
-		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData,
+		Context: in.Context, Ciphertext: in.Ciphertext, AssociatedData: in.AssociatedData, shared: in.shared,
 	}, &w.record)
 	defer clear(w.decrypted.Plaintext)
 	for restart := range keyuse.MaxRestarts {
@@ -151,7 +157,7 @@ func (s *Service) rewrapItem(ctx context.Context, c *usecase.Call, scheme Scheme
 			return err
 		}
 		w.encrypted, err = s.encryptMessage(ctx, c, scheme, rbac.RewrapBatch, &EncryptRequest{
-			Context: in.Context, Plaintext: w.decrypted.Plaintext, AssociatedData: in.AssociatedData,
+			Context: in.Context, Plaintext: w.decrypted.Plaintext, AssociatedData: in.AssociatedData, shared: in.shared,
 		}, restart == 0, &w.record)
 		if !errors.Is(err, ErrSuperseded) {
 			return err
@@ -164,11 +170,11 @@ func (s *Service) rewrapItem(ctx context.Context, c *usecase.Call, scheme Scheme
 // finishRewrap rechecks an item's decryption and encryption. If the key was rotated meanwhile, it rewraps the item
 // again.
 func (s *Service) finishRewrap(ctx context.Context, c *usecase.Call, scheme Scheme, in *RewrapRequest, w *rewrappedItem) (EncryptResult, error) {
-	action := rbac.RewrapBatch
-	if err := s.recheckDecrypt(c, action, w.decryptPlan, &w.decrypted, len(in.Ciphertext), &w.record); err != nil {
+	action, memo := rbac.RewrapBatch, in.shared.memo()
+	if err := s.recheckDecrypt(memo, c, action, w.decryptPlan, &w.decrypted, len(in.Ciphertext), &w.record); err != nil {
 		return EncryptResult{}, err
 	}
-	again, err := s.keyUse.RecheckEncrypt(c, action, w.encrypted.plan, w.encrypted.algorithm, scheme, len(w.decrypted.Plaintext), &w.record)
+	again, err := s.keyUse.RecheckEncrypt(memo, c, action, w.encrypted.plan, w.encrypted.algorithm, scheme, len(w.decrypted.Plaintext), &w.record)
 	if err != nil {
 		return EncryptResult{}, err
 	}

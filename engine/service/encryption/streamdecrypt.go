@@ -103,7 +103,7 @@ func (s *Service) beginDecryptStream(
 		return nil, s.decoyDecrypt(f, &DecryptRequest{}, causeContext)
 	}
 	var err error
-	if o.Warnings, err = s.checkDecryptPolicies(p, f, int(max(in.Length, policyeval.SizeUnknown)), r); err != nil {
+	if o.Warnings, err = s.checkDecryptPolicies(nil, p, f, int(max(in.Length, policyeval.SizeUnknown)), r); err != nil {
 		return nil, err
 	}
 	return s.streamKey(ctx, p, o, r)
@@ -117,7 +117,7 @@ func (s *Service) failAfterBarrier(ctx context.Context, c *usecase.Call, failure
 }
 
 func (s *Service) streamKey(ctx context.Context, p *keyuse.Plan, o *DecryptedFrame, r *audit.Record) ([]byte, error) {
-	found, cause, err := s.keyForFrame(ctx, p, o)
+	found, cause, err := s.keyForFrame(ctx, p, o, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ func (s *Service) decryptSegments(
 		w: out, prefixWritten: true, epoch: p.Epoch, service: s, ctx: ctx, call: c, plan: p,
 		spend: func(n int) error {
 			if in.Length < 0 { // check the policies on the size read so far
-				if _, err := s.checkDecryptPolicies(p, &o.Frame, src.n, r); err != nil {
+				if _, err := s.checkDecryptPolicies(nil, p, &o.Frame, src.n, r); err != nil {
 					return err
 				}
 			}

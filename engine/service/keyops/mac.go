@@ -149,6 +149,8 @@ func (s *Service) MACItems(
 		r.KeyID, r.Algorithm = v.ID, string(row.Name)
 		out := MACBatchResult{KeyID: v.ID, Version: v.Number, Algorithm: string(row.Name)}
 		out.Items, out.Warnings = make([]encryption.BatchItemResult, len(items)), s.fips.Warnings(row)
+
+		var memo policyeval.Memo
 		for i := range items {
 			if ctx.Err() != nil {
 				return MACBatchResult{}, encryption.ErrBatchCanceled
@@ -156,7 +158,7 @@ func (s *Service) MACItems(
 			o := &out.Items[i]
 			o.KeyID, o.Version, o.Algorithm = v.ID, v.Number, out.Algorithm
 			var warnings []string
-			if warnings, o.Err = s.keyUse.CheckPolicies(p, keys.Protect, row, len(items[i].Data), r); o.Err == nil {
+			if warnings, o.Err = s.keyUse.CheckItemPolicies(&memo, p, keys.Protect, row, len(items[i].Data), r); o.Err == nil {
 				out.Warnings = usecase.MergeWarnings(out.Warnings, warnings)
 				o.Data, o.Err = key.Sum(ctx, v, items[i].Data)
 			}
@@ -200,8 +202,10 @@ func (s *Service) recheckMACs(
 	if v, err := now.LookupVersion(number); err != nil || v.ID != out.KeyID {
 		return err == nil, err
 	}
+
+	var memo policyeval.Memo
 	for i := range items {
-		if _, err := s.keyUse.CheckPolicies(now, keys.Protect, row, len(items[i].Data), r); err != nil {
+		if _, err := s.keyUse.CheckItemPolicies(&memo, now, keys.Protect, row, len(items[i].Data), r); err != nil {
 			out.Items[i].Data, out.Items[i].Err = nil, err
 		}
 	}

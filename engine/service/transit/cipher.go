@@ -97,11 +97,9 @@ func (t *message) Encrypt(ctx context.Context, m encryption.Encrypter, dst, plai
 	if err := t.service.spendTransitMessage(ctx, m.Plan, m.Version); err != nil {
 		return nil, err
 	}
-	if m.GCM != nil {
-		return m.GCM.Seal(dst, nil, plaintext, associated), nil //nolint:gosec // G407: the AEAD generates a random nonce
-	}
 
-	ciphertext, err := m.Plan.TransitFormat(m.Version).Seal(dst, m.DEK.Key.Reveal(), t.context, plaintext, associated)
+	key := encryption.TransitKey{Version: m.Version, Params: m.Plan.TransitFormat(m.Version), DEK: m.DEK.Key.Reveal(), Context: t.context}
+	ciphertext, err := m.SealTransit(dst, key, plaintext, associated)
 	if err == nil && t.isLookup(m.Plan) {
 		t.service.keyUse.NoteLookup(ctx, m.Plan, m.Version, false)
 	}
@@ -214,7 +212,7 @@ func (s *Service) openTransitVersion(
 			return o, err
 		}
 	}
-	if o.Warnings, err = s.keyUse.CheckPolicies(p, keys.Process, o.Row, len(in.Ciphertext), r); err != nil {
+	if o.Warnings, err = s.keyUse.CheckItemPolicies(in.PolicyMemo(), p, keys.Process, o.Row, len(in.Ciphertext), r); err != nil {
 		return o, err
 	}
 	o.KeyID, o.Version, o.Frame.Format = v.ID, v, p.FormatOf(v)
@@ -230,7 +228,10 @@ func (s *Service) decryptUnframed(ctx context.Context, c *usecase.Call, p *keyus
 			return nil, err
 		}
 		defer key.Release()
-		plaintext, err := p.TransitFormat(o.Version).Open(in.Dst[:0], key.Key.Reveal(), in.context, in.Ciphertext, in.AssociatedData)
+
+		plaintext, err := in.OpenTransit(encryption.TransitKey{
+			Version: o.Version, Params: p.TransitFormat(o.Version), DEK: key.Key.Reveal(), Context: in.context,
+		})
 		if err != nil {
 			return nil, encryption.DecryptFailed(encryption.CauseTag)
 		}
