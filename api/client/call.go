@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -118,13 +117,14 @@ func execute[T any](ctx context.Context, c *Client, op operation) (T, error) {
 	if op.err != nil {
 		return none, op.err
 	}
-	var body []byte
+	var body requestBody
 	if op.body != nil {
 		var err error
 		if body, err = encodeRequest(op.body); err != nil {
 			return none, fmt.Errorf("client: encode request: %w", err)
 		}
 	}
+	defer body.release()
 
 	ctx, err := c.admit(ctx)
 	if err != nil {
@@ -140,7 +140,7 @@ func execute[T any](ctx context.Context, c *Client, op operation) (T, error) {
 // attempt sends the request once and decodes the response into out. It returns the node that it chose, which is nil if
 // the attempt failed earlier. The last attempt of a call is never abandoned.
 func (c *Client) attempt(
-	ctx context.Context, op operation, body []byte, out any, deadline time.Time, last bool,
+	ctx context.Context, op operation, body requestBody, out any, deadline time.Time, last bool,
 ) (*clusterNode, error) {
 	if limit := c.retry.AttemptTimeout; limit > 0 && !op.isLong() && limit < time.Until(deadline) {
 		deadline = time.Now().Add(limit)
@@ -176,12 +176,15 @@ func (c *Client) attempt(
 }
 
 // send makes one HTTP request to c.server. sent reports whether the request has obtained a connection.
-func (c *Client) send(ctx context.Context, op operation, token string, body []byte, out any, sent *atomic.Bool) error {
-	req, err := c.newRequest(ctx, op, token, bytes.NewReader(body))
+func (c *Client) send(
+	ctx context.Context, op operation, token string, body requestBody, out any, sent *atomic.Bool,
+) error {
+	req, err := c.newRequest(ctx, op, token, nil)
 	if err != nil {
 		return err
 	}
 	if op.body != nil {
+		body.attach(req)
 		req.Header.Set("Content-Type", jsonType)
 	}
 	resp, err := c.do(req)
@@ -190,13 +193,8 @@ func (c *Client) send(ctx context.Context, op operation, token string, body []by
 	}
 	defer func() { _ = resp.Body.Close() }() // close errors do not affect the result
 
-	var buffer []byte
-	if _, ok := out.(*wire.BatchEncryptResponse); ok && resp.StatusCode == http.StatusOK {
-		pooled := ciphertextBuffers.Get().(*[]byte)
-		defer ciphertextBuffers.Put(pooled)
-		*pooled = reserve(*pooled, resp.ContentLength)
-		buffer = *pooled
-	}
+	buffer, release := borrowBuffer(resp, out)
+	defer release()
 	answer, err := c.readBodyInto(buffer, resp)
 	if err != nil {
 		return err

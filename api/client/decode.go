@@ -2,9 +2,9 @@ package client
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"io"
+	"net/http"
 	"regexp"
 	"slices"
 	"sync"
@@ -13,18 +13,35 @@ import (
 )
 
 // The parts of a batch encrypt response, as a node writes them.
-const (
-	resultsStart    = `{"results":[`
-	ciphertextStart = `{"ciphertext":"`
-)
+const resultsStart = `{"results":[`
 
 var ciphertextEnd = regexp.MustCompile(`^","algorithm":"([\w+.-]+)","key_id":"([\w.-]+)","format":([1-9])\}`)
 
 // maxPreallocatedBytes limits the buffer that is allocated for a response before its data has arrived.
 const maxPreallocatedBytes = 4 << 20
 
-// ciphertextBuffers pools the buffers for batch encrypt responses, which are large and contain no secrets.
-var ciphertextBuffers = sync.Pool{New: func() any { return new([]byte) }}
+// responseBuffers pools the buffers for large responses. A buffer that may hold plaintext is zeroized first.
+var responseBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// borrowBuffer returns a pooled buffer for a response that is often large, and nil for others. The decoded form of such
+// a response does not refer to the buffer.
+func borrowBuffer(resp *http.Response, out any) (buffer []byte, release func()) {
+	message, _ := messageField(out)
+	isLargeMessage := message != nil && resp.ContentLength >= largeMessageBytes
+	_, isBatch := out.(*wire.BatchEncryptResponse)
+	if resp.StatusCode != http.StatusOK || !isLargeMessage && !isBatch {
+		return nil, func() {}
+	}
+
+	pooled := responseBuffers.Get().(*[]byte)
+	*pooled = reserve(*pooled, resp.ContentLength)
+	return *pooled, func() {
+		if isLargeMessage {
+			clear((*pooled)[:min(int64(cap(*pooled)), resp.ContentLength)])
+		}
+		responseBuffers.Put(pooled)
+	}
+}
 
 // reserve returns an empty buffer that readAll need not grow for the expected length, which is -1 if it is unknown. It
 // reuses b if that is large enough.
@@ -47,6 +64,9 @@ func decodeResponse(body []byte, out any) error {
 			return nil
 		}
 	}
+	if len(body) >= largeMessageBytes && decodeMessage(body, out) {
+		return nil
+	}
 	return json.Unmarshal(body, out)
 }
 
@@ -62,19 +82,11 @@ func decodeCiphertexts(body []byte) (resp wire.BatchEncryptResponse, ok bool) {
 	var result wire.BatchEncryptResult
 	var end []byte // the text after the previous ciphertext, which the items of a batch usually share
 	for more := true; more; rest, more = bytes.CutPrefix(rest[len(end):], []byte(",")) {
-		rest, ok = bytes.CutPrefix(rest, []byte(ciphertextStart))
-		length := bytes.IndexByte(rest, '"')
-		if !ok || length <= 0 {
+		result.Ciphertext, rest, ok = cutBase64(rest, ciphertextStart)
+		if !ok {
 			return resp, false
 		}
-		ciphertext := make([]byte, base64.StdEncoding.DecodedLen(length))
-		n, err := base64.StdEncoding.Decode(ciphertext, rest[:length])
-		result.Ciphertext = ciphertext[:n]
-		// The lengths differ if the base64 decoder skipped a line break, which JSON does not allow in a string.
-		if err != nil || base64.StdEncoding.EncodedLen(n) != length {
-			return resp, false
-		}
-		if rest = rest[length:]; end == nil || !bytes.HasPrefix(rest, end) {
+		if end == nil || !bytes.HasPrefix(rest, end) {
 			match := ciphertextEnd.FindSubmatch(rest)
 			if match == nil {
 				return resp, false

@@ -8,19 +8,31 @@ import (
 )
 
 // encodeRequest returns the JSON encoding of a request body.
-func encodeRequest(body any) ([]byte, error) {
-	if batch, ok := body.(wire.BatchEncryptRequest); ok {
-		if encoded, ok := encodePlaintexts(batch); ok {
-			return encoded, nil
+func encodeRequest(body any) (requestBody, error) {
+	switch req := body.(type) {
+	case wire.EncryptRequest:
+		return encodeMessage(&req, plaintextStart, &req.Plaintext)
+	case wire.DecryptRequest:
+		return encodeMessage(&req, ciphertextStart, &req.Ciphertext)
+	case wire.RewrapRequest:
+		return encodeMessage(&req, ciphertextStart, &req.Ciphertext)
+	case wire.BatchEncryptRequest:
+		if encoded, ok := encodePlaintexts(req); ok {
+			return requestBody{text: encoded}, nil
 		}
 	}
-	return json.Marshal(body)
+	return marshalBody(body)
+}
+
+func marshalBody(body any) (requestBody, error) {
+	text, err := json.Marshal(body)
+	return requestBody{text: text}, err
 }
 
 // encodePlaintexts is a fast path for a batch encrypt request, with the same output as encoding/json. It returns false
 // if there are no items, or if an item has a label or a nil plaintext.
 func encodePlaintexts(req wire.BatchEncryptRequest) ([]byte, bool) {
-	const plaintextStart, associatedStart, itemEnd = `{"plaintext":"`, `","associated_data":"`, `"},`
+	const associatedStart, itemEnd = `","associated_data":"`, `"},`
 	items, size := req.Items, 0
 	for i := range items {
 		item := &items[i]

@@ -1,8 +1,6 @@
 package client
 
 import (
-	"bytes"
-	"encoding/json"
 	"testing"
 
 	"cryptoserve/api/wire"
@@ -22,12 +20,9 @@ func TestEncodeRequestAgreesWithJSON(t *testing.T) {
 		{nil, false},
 	} {
 		req := wire.BatchEncryptRequest{Context: `"]}`, Usage: "at_rest", Algorithm: "a", Items: tt.items}
-		want, _ := json.Marshal(req)
-		if got, err := encodeRequest(req); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("got %s, %v; want %s", got, err, want)
-		}
+		checkRequestBody(t, req)
 		if _, fast := encodePlaintexts(req); fast != tt.fast {
-			t.Errorf("%s: fast path %v, want %v", want, fast, tt.fast)
+			t.Errorf("%v: fast path %v, want %v", tt.items, fast, tt.fast)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (c *Client) timeoutFor(op operation) time.Duration {
 }
 
 // sendWithRetries repeats attempts until one succeeds, the call must not be retried, or its time is up.
-func (c *Client) sendWithRetries(ctx context.Context, op operation, body []byte, out any) error {
+func (c *Client) sendWithRetries(ctx context.Context, op operation, body requestBody, out any) error {
 	began := time.Now()
 	state := retryState{op: op, deadline: began.Add(c.timeoutFor(op)), attempts: 1}
 
