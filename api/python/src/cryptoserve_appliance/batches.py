@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import itertools
-from binascii import b2a_base64
-from typing import Any, Callable, Dict, Iterable, List, Optional, Sequence, Tuple, TypeVar, Union
+from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple, TypeVar, Union
 
+from .bodies import Base64, base64_of
 from .errors import AnswerError, CryptoServeError, RateLimitError, TooLargeError, item_problem
 from .protocol import Protocol, Steps
 from .request import Request
@@ -25,15 +25,15 @@ ITEM_OVERHEAD = 48
 NEVER = (1 << 31) - 1
 
 AssociatedData = Union[bytes, Sequence[Optional[bytes]], None]  # one value for all items, or one per item
-Item = Dict[str, str]  # an item of a request, with its values in base64
+Item = Mapping[str, Base64]  # an item of a request
 Builder = Callable[[Any], Request[Any]]  # a function of the calls module
 
 
 def item_of(member: str, data: bytes, associated_data: Optional[bytes]) -> Item:
     """Encodes one item. ``member`` is the JSON name of its data."""
-    item = {member: b2a_base64(octets(data, member), newline=False).decode()}
+    item = {member: base64_of(octets(data, member))}
     if associated_data:
-        item["associated_data"] = b2a_base64(octets(associated_data, "associated_data"), newline=False).decode()
+        item["associated_data"] = base64_of(octets(associated_data, "associated_data"))
     return item
 
 
@@ -74,7 +74,7 @@ def fitting(items: Iterable[Item]) -> int:
 
 
 def send(
-    protocol: Protocol, build: Builder, shared: Dict[str, Any], items: List[Item], decode: Callable[[Any], A]
+    protocol: Protocol, build: Builder, shared: Dict[str, Any], items: Sequence[Item], decode: Callable[[Any], A]
 ) -> Steps[List[Union[A, CryptoServeError]]]:
     """Sends items in as many requests as necessary, and returns one decoded result or error per item.
 
@@ -83,7 +83,7 @@ def send(
     results: List[Union[A, CryptoServeError]] = []
     limit = MAX_ITEMS
     while len(results) < len(items):
-        part = items[len(results) : len(results) + limit]
+        part = list(items[len(results) : len(results) + limit])
         values = [value for item in part for value in item.values()]
         if ITEM_OVERHEAD * len(part) + sum(map(len, values)) > MAX_BYTES:  # faster than calling size_of on each item
             del part[fitting(part) :]

@@ -16,7 +16,7 @@ import threading
 from dataclasses import dataclass, field
 from typing import Any, Callable, Dict, List, NamedTuple, Optional, Set, Tuple, Union
 
-from . import batches, calls, labels
+from . import batches, bodies, calls, labels
 from .batches import Builder, Item
 from .errors import AuthenticationError, ConnectionFailed, CryptoServeError, UnavailableError
 from .protocol import Pause, Protocol, Steps
@@ -54,7 +54,7 @@ class _Call:
 
 def alone(protocol: Protocol, lane: Lane, item: Item) -> Steps[Any]:
     """Sends one item as a single request."""
-    return protocol.call(SINGLE[lane.operation]({**lane.shared(), **item}))
+    return protocol.call(SINGLE[lane.operation]({**lane.shared(), **item}), decode=bodies.decode_message)
 
 
 def _together(lane: Lane, batch: List[_Call]) -> Steps[None]:

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, AnyStr, Callable, Dict, Iterable, List, Optional, Tuple, Union
 
-from . import advice, batches, calls, coalescing, forms, labels
+from . import advice, batches, bodies, calls, coalescing, forms, labels
 from .batches import AssociatedData, Item
 from .coalescing import Coalescer, Lane
 from .completeness import WHOLE, Output, Part
@@ -194,7 +194,7 @@ class Operations:
             data = (yield from self._whole("encrypt", plaintext, context, associated_data)).body
         else:
             body: Any = {"context": context, **batches.item_of("ciphertext", data, associated_data)}
-            data = _ciphertext((yield from self.protocol.call(calls.rewrap(body))))
+            data = _ciphertext((yield from self.protocol.call(calls.rewrap(body), decode=bodies.decode_message)))
         rewrapped: AnyStr = forms.encode_like(ciphertext, data)
         return rewrapped
 
@@ -424,11 +424,11 @@ def _unarmored(pem: str) -> str:
 
 
 def _ciphertext(result: Any) -> bytes:
-    return a2b_base64(result["ciphertext"])
+    return bodies.bytes_of(result["ciphertext"])
 
 
 def _decrypted(result: Any) -> Decrypted:
-    return Decrypted(a2b_base64(result["plaintext"]), result["key_id"], result.get("rewrap", False))
+    return Decrypted(bodies.bytes_of(result["plaintext"]), result["key_id"], result.get("rewrap", False))
 
 
 def text_of(data: bytes) -> str:
@@ -476,5 +476,5 @@ def _signing_body(data: bytes, key: str, padding: Optional[str], version: Option
     """Omits the options that are not set."""
     reject_empty("padding", padding, "use the default")
 
-    body = {"key": key, "message": text_of(octets(data, "data")), "padding": padding, "version": version}
+    body = {"key": key, "message": bodies.base64_of(octets(data, "data")), "padding": padding, "version": version}
     return {name: value for name, value in body.items() if value is not None}

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from typing import Any, Callable, Collection, Dict, Generator, List, Mapping, Optional, TypeVar, Union
 from urllib.parse import urlencode
 
-from . import advice, calls, labels, nodes
+from . import advice, bodies, calls, labels, nodes
 from .errors import AnswerError, CertificateError, ConnectionFailed, CryptoServeError, clean, http_date, problem
 from .nodes import READY, Nodes
 from .request import Request
@@ -253,7 +253,7 @@ class Protocol:
 
         yield from self.admit()
 
-    def call(self, request: Request[A], token: str = "") -> Steps[A]:
+    def call(self, request: Request[A], token: str = "", decode: Callable[[bytes], Any] = json.loads) -> Steps[A]:
         """Sends a request and decodes the response. ``token`` overrides the token source."""
         headers = {"Accept": "application/json, application/problem+json"}
         if request.plan:
@@ -261,7 +261,7 @@ class Protocol:
         content = b""
         if request.body is not None:
             headers["Content-Type"] = "application/json"
-            content = json.dumps(request.body, ensure_ascii=False, separators=(",", ":")).encode()
+            content = bodies.encode(request.body)
         answer: Answer = yield from self.exchange(request, headers, content, token)
         if request.raw:
             _check_download(answer)
@@ -269,7 +269,7 @@ class Protocol:
         if answer.status == 204:
             return None  # type: ignore[return-value]  # only for a message key request with if_available
         try:
-            decoded: A = json.loads(answer.body)
+            decoded: A = decode(answer.body)
         except ValueError:
             raise AnswerError("the response is not JSON") from None
         if isinstance(decoded, dict):
