@@ -24,6 +24,8 @@ const (
 	// request. The server accepts 1,000 items and 16 MiB.
 	batchItems = 1000
 	batchBytes = 8 << 20
+	// batchWriteBytes is the size of the buffer that combines the result lines of one batch.
+	batchWriteBytes = 256 << 10
 )
 
 // batchOptions holds the flags shared by the line-oriented commands.
@@ -286,7 +288,14 @@ func (o *batchOptions) request(items []ciphertextItem) wire.BatchDecryptRequest 
 	return req
 }
 
-// runBatch parses one item per input line, sends the items in batches and writes one result per line.
+// parsedBatch holds the items of one request, and the number of its first input line.
+type parsedBatch[T any] struct {
+	first int
+	items []T
+}
+
+// runBatch parses one item per input line, sends the items in batches and writes one result per line. It parses the next
+// batch while it waits for a response.
 func runBatch[T, R any](
 	cmd *cobra.Command, a *app, o *batchOptions, args []string, parse func(text []byte, number int) (T, error),
 	send func(c *client.Client, ctx context.Context, items []T) (results []R, failed int, err error),
@@ -300,15 +309,21 @@ func runBatch[T, R any](
 		return err
 	}
 	defer out.Discard()
+
+	read := func(ctx context.Context, emit func(parsedBatch[T]) error) error {
+		return a.forEachBatch(ctx, args, a.newProgressBar(o.quiet, "batch", -1), func(first int, group [][]byte) error {
+			items, err := parseItems(first, group, parse)
+			if err != nil || len(items) == 0 {
+				return err
+			}
+			return emit(parsedBatch[T]{first, items})
+		})
+	}
+
 	var count batchCounts
-	encoder := json.NewEncoder(out)
-	encoder.SetEscapeHTML(false)
-	err = a.forEachBatch(cmd.Context(), args, a.newProgressBar(o.quiet, "batch", -1), func(first int, group [][]byte) error {
-		items, err := parseItems(first, group, parse)
-		if err != nil || len(items) == 0 {
-			return err
-		}
-		if a.files.inPlace && !o.keepsInput && slices.ContainsFunc(items, hasAssociatedData) {
+	buffered := bufio.NewWriterSize(out, batchWriteBytes)
+	err = readAhead(cmd.Context(), read, func(batch parsedBatch[T]) error {
+		if a.files.inPlace && !o.keepsInput && slices.ContainsFunc(batch.items, hasAssociatedData) {
 			return &hintError{
 				err:  errors.New("the input was not replaced, because the results lack its associated data"),
 				hint: otherOutputHint,
@@ -317,16 +332,15 @@ func runBatch[T, R any](
 
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.timeout)
 		defer cancel()
-		results, failed, err := send(c, ctx, items)
+		results, failed, err := send(c, ctx, batch.items)
 		if err != nil {
-			return fmt.Errorf("batch starting at line %d: %w", first, err)
+			return fmt.Errorf("batch starting at line %d: %w", batch.first, err)
 		}
 		count.failed += failed
 		count.succeeded += len(results) - failed
-		for _, result := range results {
-			if err := encoder.Encode(result); err != nil {
-				return fmt.Errorf("write the result: %w", withoutPath(err))
-			}
+
+		if err := writeResults(buffered, results); err != nil {
+			return fmt.Errorf("write the result: %w", withoutPath(err))
 		}
 		return nil
 	})
@@ -345,6 +359,18 @@ func runBatch[T, R any](
 		return err
 	}
 	return count.err()
+}
+
+// writeResults writes one line per result. It flushes them, so that none waits for further input.
+func writeResults[R any](out *bufio.Writer, results []R) error {
+	encoder := json.NewEncoder(out)
+	encoder.SetEscapeHTML(false)
+	for i := range results {
+		if err := encoder.Encode(&results[i]); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
 }
 
 // hasAssociatedData reports whether an item from encryptItem or decryptItem has associated data.
