@@ -42,6 +42,11 @@ func neutralizeCell(text string) string {
 	if isPlainCell(text) {
 		return text
 	}
+	return escapeCell(text)
+}
+
+// escapeCell is neutralizeCell without its fast path.
+func escapeCell(text string) string {
 	var b strings.Builder
 	begins := true
 	for _, r := range text {
@@ -64,13 +69,22 @@ func neutralizeCell(text string) string {
 	return b.String()
 }
 
-// isPlainCell reports whether text contains only characters that never need escaping.
+// isPlainCell reports whether text is printable ASCII in which every formula character follows a letter or digit, as
+// in a date. Such text needs no escaping.
 func isPlainCell(text string) bool {
 	for i := range len(text) {
-		c := text[i]
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '.' && c != '_' && c != ':' && c != '/' {
+		switch c := text[i]; {
+		case c < ' ' || c > '~':
 			return false
+		case c == '=' || c == '+' || c == '-' || c == '@':
+			if i == 0 || !isAlphanumeric(text[i-1]) {
+				return false
+			}
 		}
 	}
 	return true
+}
+
+func isAlphanumeric(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
 }

@@ -94,6 +94,10 @@ func decodeFlat(line string, r *wire.AuditRecord) bool {
 				return false
 			}
 			*field = value
+		} else if name == "items" {
+			if r.Items, rest, ok = cutItems(rest); !ok {
+				return false
+			}
 		} else {
 			end := max(strings.IndexByte(rest, ','), 0)
 			if value, rest = rest[:end], rest[end:]; !setNumber(r, name, value) {
