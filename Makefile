@@ -401,6 +401,10 @@ bench-python: deps build ## Compare the Python SDK's CPU time with hvac's, and c
 	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,hvac:python3-hvac,urllib3:python3-urllib3}
 	PYTHONPATH=api/python/src:api/python /usr/bin/python3 -B -m tests.bench_client bin/cryptoserved
 
+bench-messages: deps build ## Compare the CPU time of the Go and Python SDKs with that of the source tree BASELINE, for messages of up to 1 MiB
+	@tools/package/deps.sh /usr/lib/python3/dist-packages/{cryptography:python3-cryptography,httpx:python3-httpx,urllib3:python3-urllib3}
+	PYTHONPATH=api/python/src:api/python /usr/bin/python3 -B -m tests.bench_messages bin/cryptoserved '$(BASELINE)'
+
 bench-reads: deps build ## Measure 'cryptoserve audit reads' with 1,000,000 rows and 20,000,000 records; needs 20 GB in TMPDIR
 	$(TEST) -run '^$$' -bench AuditReads -benchtime 1x -timeout 2h ./api/evidence -args $(BENCHFLAGS)
 

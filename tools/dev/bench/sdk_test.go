@@ -2,6 +2,7 @@ package bench
 
 import (
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -13,10 +14,13 @@ import (
 // sdkCallers is the number of goroutines that share one sdk.App.
 const sdkCallers = 256
 
-// sdkLoad returns a load that encrypts goalSize bytes through the Go SDK, with coalescing.
+// sdkLoad returns a load that encrypts goalSize bytes through the Go SDK, with coalescing. As in production, the client
+// knows several nodes. They are two names of the same server.
 func sdkLoad(b *testing.B, s *server) *load {
+	url := "https://" + s.address
+	servers := url + "," + strings.Replace(url, "127.0.0.1", "localhost", 1)
 	app, err := sdk.Open(b.Context(), sdk.Config{Coalesce: true, Client: client.Config{
-		Server: "https://" + s.address, Roots: s.tls.RootCAs, Token: client.StaticToken(s.token),
+		Server: servers, Roots: s.tls.RootCAs, Token: client.StaticToken(s.token),
 	}})
 	if err != nil {
 		b.Fatal(err)
