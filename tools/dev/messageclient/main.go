@@ -58,7 +58,8 @@ func measure(ctx context.Context, app *sdk.App, operation string, size, calls in
 		if err != nil {
 			return 0, err
 		}
-		call, input = app.Decrypt, ciphertext
+		call = app.Decrypt
+		input = ciphertext
 	}
 
 	began := cpuTime()
