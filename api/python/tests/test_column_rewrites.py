@@ -162,7 +162,9 @@ def test_collation_hides_no_change(db: Any, monkeypatch: pytest.MonkeyPatch) -> 
         return original(*arguments)
 
     monkeypatch.setattr(fields, "encrypt_all", with_concurrent_update)
-    assert backfill(db, PEOPLE.c.v).conflicts == 1 and raw(db) == ["ann"]
+    with pytest.raises(RewrapError, match="not converted") as raised:
+        backfill(db, PEOPLE.c.v)
+    assert raised.value.progress.conflicts == 1 and raw(db) == ["ann"]
 
 
 @on(["sqlite"])

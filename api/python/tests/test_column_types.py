@@ -27,6 +27,7 @@ from cryptoserve_appliance.fastapi import (
     count_versions,
     rewrap,
 )
+from cryptoserve_appliance.json_edits import TrackedDict
 
 from .postgres import ASYNC_DRIVER, INDEX_KEY, url
 from .test_alembic_modes import migration
@@ -90,7 +91,7 @@ def test_values_are_batched_and_stored_as_canonical_text(database, requests):
 
             requests.clear()
             read = [row.v for row in session.query(Row).order_by(Row.id)]
-            assert read == [equal, other, None] and type(read[0]) is type(equal)
+            assert read == [equal, other, None] and type(read[0]) is (TrackedDict if kind is EncryptedJSON else type(equal))
             assert requests == ["batch/decrypt"]
 
             assert [v for _, v in session.query(Row, Row.v).order_by(Row.id).all()] == read  # hashes each row
