@@ -100,6 +100,14 @@ func (a backupAdapter) Read(r io.Reader) (backups.LoadedState, error) {
 	return backupState{a.cluster, s}, nil
 }
 
+func (a backupAdapter) ReadKeys(r io.Reader) (keys.Inventory, []*entity.MasterKey, error) {
+	inventory, needed, err := state.ReadKeys(r)
+	for _, m := range needed {
+		m.Check = localCheckValues(a.hsm, m)
+	}
+	return inventory, needed, err
+}
+
 func (backupAdapter) ReadPast(r io.Reader) (*stamp.Past, error) { return state.ReadPast(r) }
 
 type backupState struct {

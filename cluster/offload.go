@@ -62,7 +62,6 @@ func (f *fsm) readSnapshot(r io.ReadCloser) (*memdb.MemDB, uint64, error) {
 		return nil, 0, err
 	}
 	records.AttachFrames(frames, f.failOnDiskKeyError)
-	txn.Compact()
 	txn.Commit()
 	return db, applied, nil
 }

@@ -43,6 +43,7 @@ var uncalled = map[string]string{
 	"api/sdk/internal/testguard.AddNode":        "Package sdktest registers its nodes",
 	"api/server/bootstrap.Server.Handler":       "Serves requests without a listener",
 	"cluster.Node.Snapshot":                     "Forces a snapshot, which is then searched for secrets",
+	"cluster/state.ForcePacking":                "Gives small states the behavior of large ones",
 	"cluster/state.View.CountVisits":            "Measures work without timing it",
 	"cluster/state.View.Records":                "Compares whole states",
 	"engine/material/keyring.Service.CachedIDs": "Shows that destroyed keys leave memory",

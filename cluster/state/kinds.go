@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -33,7 +34,9 @@ type recordKind[R any] struct {
 	material *keyMaterial[R]
 	deadline *deadline[R]
 	recovery recovery[R]
-	none     parts
+	// packing, if not nil, saves memory in a large table. Pointers to its records must not be compared.
+	packing *memdb.Packing
+	none    parts
 }
 
 // keyMaterial declares the keys that records of type R hold, and their dependence on master keys.
@@ -49,8 +52,10 @@ type keyMaterial[R any] struct {
 	// totalNeeds, if not nil, counts for the whole table, in place of a call of needs for each record.
 	totalNeeds func(*memdb.Txn, needCounter)
 
-	// inventory adds the table's keys to View.KeyInventory, which is used to find the keys that no backup has.
-	inventory func(*memdb.Txn, keys.Inventory)
+	// inventory adds a record's key to View.KeyInventory, which is used to find the keys that no backup has.
+	inventory func(*R, keys.Inventory)
+	// totalInventory, if not nil, adds the keys of the whole table instead.
+	totalInventory func(*memdb.Txn, keys.Inventory)
 	// keysUnder reports a tenant's keys under a master key generation for Backup.KeysUnder. If reportedLast is set, they
 	// follow the keys of the other kinds.
 	keysUnder    func(t *TenantView, generation uint32, add reportLine)
@@ -117,7 +122,8 @@ type declaration interface {
 
 	runCheck(c *consistencyChecker, record any)
 	countNeeds(txn *memdb.Txn, at int64, count needCounter)
-	addToInventory(txn *memdb.Txn, found keys.Inventory)
+	inventoryParts(txn *memdb.Txn) iter.Seq[keys.InventoryPart]
+	keyCollector(c *backupKeys) func(record any)
 	reportKeysUnder(t *TenantView, generation uint32, last bool, add reportLine)
 	resealedIn() command.SealedIn
 	sealedField(txn *memdb.Txn, key *command.ResealedKey) (now []byte, set func())
@@ -156,7 +162,7 @@ func declare[R any](k recordKind[R]) {
 		number:         k.number,
 		class:          k.recovery.class,
 		hasStamps:      k.recovery.stamps != nil,
-		indexes:        k.indexes.schemas(k.id),
+		indexes:        k.indexes.schemas(k.id, k.packing),
 		quota:          k.quota,
 		tenantDeletion: k.tenantDeletion,
 		declaration:    &k,
@@ -196,7 +202,7 @@ func (k *recordKind[R]) validate() error {
 }
 
 func (m *keyMaterial[R]) absentParts() parts {
-	return noNeeds.when(m.needs == nil && m.totalNeeds == nil) | noInventory.when(m.inventory == nil) |
+	return noNeeds.when(m.needs == nil && m.totalNeeds == nil) | noInventory.when(m.inventory == nil && m.totalInventory == nil) |
 		noKeysUnder.when(m.keysUnder == nil) | noReseal.when(m.reseal == nil)
 }
 

@@ -188,11 +188,11 @@ func masterKeyKind() recordKind[entity.MasterKey] {
 		material: &keyMaterial[entity.MasterKey]{
 			// Each transfer is wrapped for the HSM of one node.
 			underOtherKeys: transferFields("Holders.Transfer"),
-			inventory: inventoryOf(tableMasterKeys, func(r *entity.MasterKey, found keys.Inventory) {
+			inventory: func(r *entity.MasterKey, found keys.Inventory) {
 				if r.ActiveAt != 0 && r.RetiredAt == 0 {
-					found[keys.MasterKeyName(r.Generation)] = keys.InventoryEntry{Count: 1}
+					found.Add(fmt.Sprintf("master/%d", r.Generation), 1, 0)
 				}
-			}),
+			},
 			none: noNeeds | noKeysUnder | noReseal,
 		},
 		none: noQuota | noCheck | noDeadline,
@@ -209,10 +209,10 @@ func custodiansKind() recordKind[entity.Custodians] {
 		material: &keyMaterial[entity.Custodians]{
 			// The transfers are wrapped under the recovery key, whose private key is sealed under the shared secret.
 			underOtherKeys: append(transferFields("Keys.Transfer"), "PrivateKey"),
-			inventory: inventoryOf(tableCustodians, func(r *entity.Custodians, found keys.Inventory) {
+			inventory: func(r *entity.Custodians, found keys.Inventory) {
 				// A ceremony's shares decrypt only the backups created after it.
-				found["custodians/"+r.ID] = keys.InventoryEntry{Count: 1}
-			}),
+				found.Add("custodians/"+r.ID, 1, 0)
+			},
 			none: noNeeds | noKeysUnder | noReseal,
 		},
 		none: noOwner | noQuota | noCheck | noDeadline,

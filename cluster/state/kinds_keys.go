@@ -29,9 +29,12 @@ func contextKind() recordKind[entity.Context] {
 		recovery: contextRecovery(),
 		id:       func(r *entity.Context) []string { return []string{r.Tenant, r.Name} },
 		indexes: secondaryIndexes[entity.Context]{
-			indexOwner:   {optional: true, unique: true, of: creatorKey},
-			indexNearCap: {optional: true, of: contextNearCapKey},
+			indexOwner:     {optional: true, unique: true, of: creatorKey},
+			indexNearCap:   {optional: true, of: contextNearCapKey},
+			indexScheduled: {optional: true, unique: true, of: scheduledContextKey},
+			indexDeleted:   {optional: true, unique: true, of: deletedContextKey},
 		},
+		packing:        packed[entity.Context](),
 		display:        func(r *entity.Context) (string, string) { return "context", r.Name },
 		owner:          func(r *entity.Context) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{index: indexID},
@@ -59,6 +62,7 @@ func versionKind() recordKind[keys.Version] {
 			indexCertified:   {optional: true, of: certifiedKey},
 			indexNearCap:     {optional: true, of: versionNearCapKey},
 		},
+		packing: packedVersions(),
 		display: func(r *keys.Version) (string, string) { return "key version", r.ID },
 		owner:   func(r *keys.Version) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{cascade: func(txn *memdb.Txn, tenant string) {
@@ -134,6 +138,7 @@ func usageKind() recordKind[keys.Usage] {
 		name:           tableUsage,
 		recovery:       recovery[keys.Usage]{class: classKey},
 		id:             func(r *keys.Usage) []string { return []string{r.Key} },
+		packing:        packed[keys.Usage](),
 		display:        func(r *keys.Usage) (string, string) { return "usage counter of", r.Key },
 		owner:          func(r *keys.Usage) (string, string) { return r.Tenant, "" },
 		tenantDeletion: tenantDeletion{with: tableVersions}, // or tableMasters, for the usage of an imported master key
@@ -174,11 +179,11 @@ func versionMaterial() *keyMaterial[keys.Version] {
 	return &keyMaterial[keys.Version]{
 		fields: []string{"Sealed", "Wrapped"},
 		needs:  countVersionNeeds,
-		inventory: inventoryOf(tableVersions, func(r *keys.Version, found keys.Inventory) {
+		inventory: func(r *keys.Version, found keys.Inventory) {
 			if r.State != keys.Destroyed {
-				found[r.ID] = keys.InventoryEntry{Count: 1, Generation: r.MasterKey()}
+				found.Add(r.ID, 1, r.MasterKey())
 			}
-		}),
+		},
 		keysUnder: func(t *TenantView, generation uint32, add reportLine) {
 			for _, r := range t.Versions() {
 				if r.State != keys.Destroyed && r.MasterKey() == generation {

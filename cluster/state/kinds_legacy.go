@@ -53,12 +53,12 @@ func legacyMasterMaterial() *keyMaterial[keys.LegacyMaster] {
 		needs: func(r *keys.LegacyMaster, count needCounter) {
 			count.wrapped(r.Wrapped, keys.NeedHSMKey, keys.StateUnknown)
 		},
-		inventory: inventoryOf(tableMasters, func(r *keys.LegacyMaster, found keys.Inventory) {
+		inventory: func(r *keys.LegacyMaster, found keys.Inventory) {
 			if !r.Destroyed() {
 				generation, _ := keys.WrappedUnder(r.Wrapped)
-				found[fmt.Sprintf("legacy-master/%d", r.Number)] = keys.InventoryEntry{Count: 1, Generation: generation}
+				found.Add(fmt.Sprintf("legacy-master/%d", r.Number), 1, generation)
 			}
-		}),
+		},
 		keysUnder: func(t *TenantView, generation uint32, add reportLine) {
 			for _, r := range t.LegacyMasters() {
 				if under, _ := keys.WrappedUnder(r.Wrapped); under == generation {
@@ -103,10 +103,10 @@ func legacyKeyMaterial() *keyMaterial[keys.LegacyKey] {
 				}
 			}
 		},
-		inventory: func(txn *memdb.Txn, found keys.Inventory) {
+		totalInventory: func(txn *memdb.Txn, found keys.Inventory) {
 			for _, group := range legacyCounts(txn, "") {
 				name := fmt.Sprintf("legacy/%s/%s/%d/%s", group.Tenant, group.Context, group.Master, group.Algorithm)
-				found[name] = keys.InventoryEntry{Count: found[name].Count + group.Keys, Generation: group.SealedUnder}
+				found.Add(name, group.Keys, group.SealedUnder)
 			}
 		},
 		keysUnder: func(t *TenantView, generation uint32, add reportLine) {

@@ -119,11 +119,11 @@ func secretMaterial() *keyMaterial[entity.SecretVersion] {
 		needs: func(r *entity.SecretVersion, count needCounter) {
 			count.sealed(r.Sealed, keys.NeedSecret, keys.StateUnknown)
 		},
-		inventory: inventoryOf(tableSecretVersions, func(r *entity.SecretVersion, found keys.Inventory) {
+		inventory: func(r *entity.SecretVersion, found keys.Inventory) {
 			generation, _ := keys.SealedUnder(r.Sealed)
 			name := fmt.Sprintf("secret/%s/%s/%d/%s", r.Tenant, sealedRef(r).Name(), r.Number, birthKey(r.Stamps))
-			found[name] = keys.InventoryEntry{Count: 1, Generation: generation}
-		}),
+			found.Add(name, 1, generation)
+		},
 		keysUnder: reportSecretsUnder,
 		reseal: &resealing[entity.SecretVersion]{
 			in:    command.InSecret, // no secret exists before protocol version 4

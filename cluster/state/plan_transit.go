@@ -67,7 +67,7 @@ func (p *planner) nameApart(c *entity.Context) string {
 func (p *planner) alignKeyNames(txn *memdb.Txn) (displaced []*entity.Context) {
 	rename := func(c *entity.Context, name string) {
 		t := (&View{txn: txn}).Tenant(c.Tenant)
-		if t.Context(c.Name) != c || t.Context(name) != nil {
+		if !sameRecord(t.Context(c.Name), c) || t.Context(name) != nil {
 			return
 		}
 		namedKeysCollide := t.NamedKey(name) != nil && ownNamedKey(txn, c) != nil
@@ -258,7 +258,7 @@ func (p *planner) leftItsName(tenant, name string) bool {
 	switch {
 	case lost == nil:
 		return false
-	case aligned != lost && p.backup.Tenant(tenant).Context(lost.NamesakeName()) != nil:
+	case !sameRecord(aligned, lost) && p.backup.Tenant(tenant).Context(lost.NamesakeName()) != nil:
 		return p.isGone(tableContexts, tenant, name) // otherwise, the grants for the name cover both keys
 	case aligned == nil || !sameContext(aligned, lost):
 		return true

@@ -186,7 +186,7 @@ func (k *recordKind[R]) stamped(txn *memdb.Txn, old, record any) any {
 	}
 
 	*k.recovery.stamps(&next) = set
-	shareStrings(txn, &next)
+	shareStrings(&next)
 	return &next
 }
 

@@ -166,7 +166,6 @@ func mergeUsage(txn *memdb.Txn, c command.MergeUsage) command.Outcome {
 			sum, more := alignLookups(txn, *before, u)
 			u = sum.Add(more)
 		}
-		shareStrings(txn, &u)
 		put(txn, tableUsage, &u)
 	}
 	return accepted

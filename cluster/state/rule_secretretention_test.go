@@ -67,7 +67,7 @@ func TestDestructionSparesANewSecretAtItsPath(t *testing.T) {
 	before := NewView(db, 50).KeyInventory()
 	mustApply(t, db, again)
 	requireRefused(t, db, stale, fault.Conflict)
-	if n := NewView(db, 60).KeyInventory().MissingFrom(before); n != 1 {
+	if n := NewView(db, 60).KeyInventory().MissingFrom(before, nil); n != 1 {
 		t.Errorf("an older backup lacks %d keys", n)
 	}
 }

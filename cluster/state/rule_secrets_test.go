@@ -181,7 +181,7 @@ func TestSecretsNeedTheirMasterKey(t *testing.T) {
 	if got := b.KeysUnder(2); len(got) != 1 || !strings.HasPrefix(got[0], "1 secret versions") {
 		t.Errorf("the backup needs the master key for %q", got)
 	}
-	if n := now.KeyInventory().MissingFrom(without.KeyInventory()); n != 1 {
+	if n := now.KeyInventory().MissingFrom(without.KeyInventory(), nil); n != 1 {
 		t.Errorf("an older backup lacks %d keys", n)
 	}
 }

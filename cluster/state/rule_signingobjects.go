@@ -186,10 +186,10 @@ func deletePrivateKey(txn *memdb.Txn, v *keys.Version, c command.ScheduleDestruc
 	}
 
 	versions := tenant.NamedKeyVersions(o.Name)
-	last := !slices.ContainsFunc(versions, func(other *keys.Version) bool { return other != v && o.HasObjects(other) })
+	last := !slices.ContainsFunc(versions, func(other *keys.Version) bool { return !other.Is(v) && o.HasObjects(other) })
 	for _, old := range versions {
 		goesWithLast := last && old.State == keys.Deactivated && old.DestroyAt == 0
-		if old != v && !goesWithLast {
+		if !old.Is(v) && !goesWithLast {
 			continue
 		}
 

@@ -191,53 +191,28 @@ func readBackup(r io.Reader, newScratch func() (Scratch, error)) (*Backup, error
 	txn := db.Txn(true)
 	defer txn.Abort()
 
-	digest := sha256.New()
 	flushCounts := batchCounts(txn)
 	legacy := &spillWriter{newScratch: newScratch, loader: NewLoader(txn)}
-	for {
-		encoded, i, err := in.next()
-		if err != nil {
-			return nil, err
-		}
-
-		if i.Table != legacyTableNumber {
-			if err := legacy.finish(); err != nil {
-				return nil, err
-			}
-		}
-
-		if i.Table == tableNone {
-			var t backupTrailer
-			if err := command.Unmarshal(i.Record, &t); err != nil {
-				return nil, fmt.Errorf("trailer: %w", err)
-			}
-			if t.Count != s.Records || !bytes.Equal(t.Digest[:], digest.Sum(nil)) {
-				return nil, fmt.Errorf("the content (%d records) does not match the trailer (%d records)", s.Records, t.Count)
-			}
-			s.Digest = t.Digest
-			break
-		}
-
+	trailer, err := in.records(func(encoded []byte, i item) error {
 		if i.Table == legacyTableNumber && newScratch != nil {
-			err = legacy.add(encoded)
-		} else {
-			err = putItemUnchecked(txn, i) // see the second digest below
-		}
-		if err != nil {
-			return nil, fmt.Errorf("record %d: %w", s.Records, err)
+			return legacy.add(encoded)
 		}
 
-		digest.Write(encoded)
-		s.Records++
+		if err := legacy.finish(); err != nil {
+			return err
+		}
+		return putItemUnchecked(txn, i) // see the second digest below
+	})
+	if err == nil {
+		err = legacy.finish()
 	}
-
-	if err := in.expectEOF(); err != nil {
+	if err != nil {
 		return nil, err
 	}
 
 	flushCounts()
-	txn.Compact()
 	txn.Commit()
+	s.Records, s.Digest = trailer.Count, trailer.Digest
 	s.view = NewView(db, header.Index)
 
 	// The trailer check covered the bytes that were read. Compute the digest again from the loaded tables, which
@@ -274,6 +249,35 @@ func (b *backupReader) header() (backupHeader, error) {
 		return h, fmt.Errorf("unsupported record format %d; use the version that created the backup, or a newer one", h.Format)
 	}
 	return h, nil
+}
+
+// records visits the records that follow the header. It returns the trailer once it has verified that against them, and
+// has read to the end.
+func (b *backupReader) records(visit func(encoded []byte, i item) error) (backupTrailer, error) {
+	var trailer backupTrailer
+	digest := sha256.New()
+
+	for count := uint64(0); ; count++ {
+		encoded, i, err := b.next()
+		if err != nil {
+			return trailer, err
+		}
+
+		if i.Table == tableNone {
+			if err := command.Unmarshal(i.Record, &trailer); err != nil {
+				return trailer, fmt.Errorf("trailer: %w", err)
+			}
+			if trailer.Count != count || !bytes.Equal(trailer.Digest[:], digest.Sum(nil)) {
+				return trailer, fmt.Errorf("the content (%d records) does not match the trailer (%d records)", count, trailer.Count)
+			}
+			return trailer, b.expectEOF()
+		}
+
+		if err := visit(encoded, i); err != nil {
+			return trailer, fmt.Errorf("record %d: %w", count, err)
+		}
+		digest.Write(encoded)
+	}
 }
 
 // next returns the next item and its encoding.

@@ -18,25 +18,57 @@ type item struct {
 	Record cbor.RawMessage
 }
 
+// itemHead is the first byte of an item: the CBOR head of an array of two elements.
+const itemHead = 0x82
+
 // EncodeItems calls yield with every encoded record, ordered by table and primary key. Equal states yield equal
 // sequences.
 func (v *View) EncodeItems(yield func(encoded []byte) error) error {
 	for _, t := range tables {
-		if t.name == tableLegacy {
-			if err := v.encodeLegacy(yield); err != nil {
-				return err
-			}
-			continue
+		var err error
+		switch {
+		case t.name == tableLegacy:
+			err = v.encodeLegacy(yield)
+		case t.indexes[indexID].Packing != nil:
+			err = v.copyItems(&t, yield)
+		default:
+			err = v.encodeTable(&t, yield)
 		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
-		for r := range allRecords(v.txn, t.name) {
-			encoded, err := encodeItem(t.number, r)
-			if err != nil {
-				return fmt.Errorf("encode a record of %s: %w", t.name, err)
-			}
-			if err := yield(encoded); err != nil {
-				return err
-			}
+func (v *View) encodeTable(t *table, yield func(encoded []byte) error) error {
+	for r := range allRecords(v.txn, t.name) {
+		encoded, err := encodeItem(t.number, r)
+		if err != nil {
+			return fmt.Errorf("encode a record of %s: %w", t.name, err)
+		}
+		if err := yield(encoded); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyItems is like encodeTable for a table that may be packed. It decodes no record.
+func (v *View) copyItems(t *table, yield func(encoded []byte) error) error {
+	number, err := command.Marshal(t.number)
+	if err != nil {
+		return err
+	}
+
+	records, err := v.txn.Get(t.name, indexID)
+	if err != nil {
+		return err
+	}
+
+	for r := records.NextEncoded(); r != nil; r = records.NextEncoded() {
+		if err := yield(slices.Concat([]byte{itemHead}, number, r)); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -57,8 +89,7 @@ func DecodeItems(txn *memdb.Txn, b []byte) (n uint64, err error) {
 	}
 
 	for len(b) > 0 {
-		const pair = 0x82 // the head of an item, which is skipped so that the record is not copied
-		if b[0] != pair {
+		if b[0] != itemHead { // it is skipped, so that the record is not copied
 			return n, fmt.Errorf("%w: not an item", command.ErrMalformed)
 		}
 
@@ -89,13 +120,21 @@ func putItemUnchecked(txn *memdb.Txn, i item) error {
 	})
 }
 
+func tableNumbered(number uint8) (*table, error) {
+	for i := range tables {
+		if tables[i].number == number {
+			return &tables[i], nil
+		}
+	}
+	return nil, fmt.Errorf("unknown table %d; upgrade this node", number)
+}
+
 func loadRecord(txn *memdb.Txn, number uint8, decode func(record any) error) error {
-	at := slices.IndexFunc(tables, func(t table) bool { return t.number == number })
-	if at < 0 {
-		return fmt.Errorf("unknown table %d; upgrade this node", number)
+	t, err := tableNumbered(number)
+	if err != nil {
+		return err
 	}
 
-	t := &tables[at]
 	r := t.empty()
 	if err := decode(r); err != nil {
 		return fmt.Errorf("record of table %s: %w", t.name, err)
@@ -106,7 +145,7 @@ func loadRecord(txn *memdb.Txn, number uint8, decode func(record any) error) err
 		return nil
 	}
 
-	shareStrings(txn, r)
+	shareStrings(r)
 	adjustRecordCounts(txn, t.name, r, 1)
 	if err := txn.Insert(t.name, r); err != nil {
 		return fmt.Errorf("record of table %s: %w", t.name, err)

@@ -47,6 +47,8 @@ const (
 	indexPending    = "pending"   // approval requests
 	indexRemoved    = "removed"   // secrets
 	indexCertified  = "certified" // key versions
+	indexScheduled  = "scheduled" // contexts that are rotated by age or count
+	indexDeleted    = "deleted"   // transit keys
 	indexNearCap    = "nearcap"   // keys near maxVersions, and versions near their message limit
 )
 
@@ -74,8 +76,8 @@ type secondaryIndexes[R any] map[string]struct {
 }
 
 // schemas returns the memdb schemas of the secondary indexes and of the given primary key.
-func (x secondaryIndexes[R]) schemas(id func(*R) []string) map[string]*memdb.IndexSchema {
-	schemas := map[string]*memdb.IndexSchema{indexID: {Unique: true, Indexer: indexer[R]{parts: id}}}
+func (x secondaryIndexes[R]) schemas(id func(*R) []string, packing *memdb.Packing) map[string]*memdb.IndexSchema {
+	schemas := map[string]*memdb.IndexSchema{indexID: {Unique: true, Indexer: indexer[R]{parts: id}, Packing: packing}}
 	for name, k := range x {
 		schema := &memdb.IndexSchema{Unique: k.unique, Indexer: k.custom}
 		if k.custom == nil {

@@ -30,11 +30,7 @@ func scan[R any](txn *memdb.Txn, table, index string, span entity.Span, within .
 			from = append(from[:len(from):len(from)], span.Prefix)
 		}
 
-		found, err := txn.LowerBound(table, index, from...)
-		if err != nil {
-			panic(fmt.Sprintf("cluster: seek in %s by %s: %v", table, index, err))
-		}
-
+		found := lowerBound(txn, table, index, from...)
 		for next := found.Next(); next != nil; next = found.Next() {
 			_, key, _ := keys.FromObject(next)
 			if !bytes.HasPrefix(key, bound) || !yield(next.(*R)) {
@@ -42,6 +38,15 @@ func scan[R any](txn *memdb.Txn, table, index string, span entity.Span, within .
 			}
 		}
 	}
+}
+
+// lowerBound iterates from the index key with the given parts to the end of the index.
+func lowerBound(txn *memdb.Txn, table, index string, parts ...any) *memdb.Iterator {
+	found, err := txn.LowerBound(table, index, parts...)
+	if err != nil {
+		panic(fmt.Sprintf("cluster: seek in %s by %s: %v", table, index, err))
+	}
+	return found
 }
 
 // scanTenant is like scan for all of a tenant or store. It avoids building a key per record, which dominates the cost

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"iter"
+
 	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/keys"
 )
@@ -8,23 +10,43 @@ import (
 // KeyInventory lists the key material that has not been destroyed or retired. It reads every key version.
 func (v *View) KeyInventory() keys.Inventory {
 	found := keys.Inventory{}
-	for _, t := range tables {
-		t.addToInventory(v.txn, found)
+	for part := range v.KeyInventoryParts() {
+		part.AddTo(found)
 	}
 	return found
 }
 
-func (k *recordKind[R]) addToInventory(txn *memdb.Txn, found keys.Inventory) {
-	if k.material != nil && k.material.inventory != nil {
-		k.material.inventory(txn, found)
+// KeyInventoryParts divides KeyInventory into parts, most of which outlast a write. It reads no records itself.
+func (v *View) KeyInventoryParts() iter.Seq[keys.InventoryPart] {
+	return func(yield func(keys.InventoryPart) bool) {
+		for _, t := range tables {
+			for part := range t.inventoryParts(v.txn) {
+				if !yield(part) {
+					return
+				}
+			}
+		}
 	}
 }
 
-// inventoryOf returns an inventory function that calls add with each record of a table.
-func inventoryOf[R any](table string, add func(*R, keys.Inventory)) func(*memdb.Txn, keys.Inventory) {
-	return func(txn *memdb.Txn, found keys.Inventory) {
-		for r := range allRecords(txn, table) {
-			add(r.(*R), found)
+func (k *recordKind[R]) inventoryParts(txn *memdb.Txn) iter.Seq[keys.InventoryPart] {
+	return func(yield func(keys.InventoryPart) bool) {
+		switch m := k.material; {
+		case m == nil:
+		case m.totalInventory != nil:
+			yield(keys.InventoryPart{AddTo: func(found keys.Inventory) { m.totalInventory(txn, found) }})
+		case m.inventory != nil:
+			for id, records := range txn.Pages(k.name) {
+				add := func(found keys.Inventory) {
+					for r := range records {
+						m.inventory(r.(*R), found)
+					}
+				}
+
+				if !yield(keys.InventoryPart{ID: id, AddTo: add}) {
+					return
+				}
+			}
 		}
 	}
 }

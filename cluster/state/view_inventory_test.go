@@ -32,7 +32,7 @@ func TestKeyInventoryCoversEveryKind(t *testing.T) {
 		{tableCustodians, &entity.Custodians{ID: "ceremony"}, 1},
 	} {
 		after := inventory(c.table, c.record)
-		if got := after.MissingFrom(before); got != c.missing {
+		if got := after.MissingFrom(before, nil); got != c.missing {
 			t.Errorf("%+v: %d keys are missing from the earlier state, want %d", c.record, got, c.missing)
 		}
 		before = after
@@ -42,11 +42,11 @@ func TestKeyInventoryCoversEveryKind(t *testing.T) {
 		return &keys.Version{ID: "s", Tenant: "t", Context: "c", State: keys.Active, Sealed: keys.Mark(generation)}
 	}
 	backedUp := inventory(tableVersions, sealed(2))
-	if got := inventory(tableVersions, sealed(3)).MissingFrom(backedUp); got != 0 {
+	if got := inventory(tableVersions, sealed(3)).MissingFrom(backedUp, map[uint32]bool{2: true}); got != 0 {
 		t.Errorf("%d keys are missing after rewrapping", got)
 	}
 	retired := &entity.MasterKey{Generation: 2, ActiveAt: 1, RetiredAt: 2}
-	if got := inventory(tableMasterKeys, retired).MissingFrom(backedUp); got != 1 {
+	if got := inventory(tableMasterKeys, retired).MissingFrom(backedUp, nil); got != 1 {
 		t.Errorf("%d keys are missing after retiring", got)
 	}
 }

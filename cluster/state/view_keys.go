@@ -126,32 +126,6 @@ func contextsWithLegacyUsage(txn *memdb.Txn, tenant string, master uint32) (list
 	return list
 }
 
-// ContextsGrantedTo is like ContextsIn for the contexts that an application's grants and prefix grants cover.
-func (t *TenantView) ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context] {
-	return func(yield func(*entity.Context) bool) {
-		last := s.After // ranges may overlap
-		for _, start := range grantedRanges(a, s.Prefix) {
-			contexts := t.ContextsIn(entity.Span{Prefix: start, After: last})
-			if name, exact := strings.CutSuffix(start, "\x00"); exact {
-				contexts = slices.Values(listOf(t.Context(name)))
-			}
-
-			for c := range contexts {
-				if entity.IsAsideName(c.Name) {
-					if _, covered := a.EffectiveGrant(c.Name); !covered {
-						continue
-					}
-				}
-
-				if c.Name > last && !yield(c) {
-					return
-				}
-				last = max(last, c.Name)
-			}
-		}
-	}
-}
-
 // maxSortedNamedKeys limits the named keys that NamedKeyCandidates sorts, because it does so for each page of a list.
 const maxSortedNamedKeys = 1000
 

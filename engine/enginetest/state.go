@@ -186,6 +186,11 @@ func (a archive) Read(r io.Reader) (backups.LoadedState, error) {
 
 func (archive) ReadPast(r io.Reader) (*stamp.Past, error) { return state.ReadPast(r) }
 
+// ReadKeys lists the keys in a backup.
+func (archive) ReadKeys(r io.Reader) (keys.Inventory, []*entity.MasterKey, error) {
+	return state.ReadKeys(r)
+}
+
 type loadedBackup struct {
 	view   *state.View
 	backup *state.Backup

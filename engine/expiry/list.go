@@ -36,7 +36,7 @@ type tenantItems struct {
 	omitted int
 }
 
-// Scan returns the list for a time in Unix milliseconds. It reads every credential, context and stored certificate.
+// Scan returns the list for a time in Unix milliseconds. It reads every credential and stored certificate.
 func Scan(view usecase.View, configured []Configured, now int64) *List {
 	l := &List{
 		Counts: Counts{}, tenants: map[string]tenantItems{}, summaries: map[string]Item{},
@@ -51,8 +51,8 @@ func Scan(view usecase.View, configured []Configured, now int64) *List {
 	for id, held := range credential.In(view).LongTerm(now) {
 		tenant := view.Tenant(id)
 		candidates := credentials(held)
-		for c := range tenant.ContextsIn(entity.Span{}) {
-			candidates = append(candidates, storedCertificates(tenant, c.Name)...)
+		for _, context := range tenant.ContextsWithCertificates() {
+			candidates = append(candidates, storedCertificates(tenant, context)...)
 		}
 
 		l.addTenant(tenant.Record(), selectItems(candidates, now))

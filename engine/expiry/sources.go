@@ -51,9 +51,6 @@ func replacementAdvice(k *credential.Kind) string {
 // storedCertificates returns the certificates of a context, except those of key versions that are out of service.
 func storedCertificates(tenant usecase.TenantView, context string) (list []candidate) {
 	stored := slices.Collect(tenant.CertificatesIn(context, entity.Span{}))
-	if len(stored) == 0 {
-		return nil
-	}
 
 	// Both maps are indexed by the digest of the public key.
 	keyNames := map[string]string{}

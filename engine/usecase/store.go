@@ -90,8 +90,8 @@ type View interface {
 	// MasterNeeds counts, for each master key generation, the records that still depend on it at the given time in Unix
 	// milliseconds. It scans every key.
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
-	// KeyInventory lists the key material in use. It reads every key version.
-	KeyInventory() keys.Inventory
+	// KeyInventoryParts lists the key material in use, in parts that mostly outlast a write.
+	KeyInventoryParts() iter.Seq[keys.InventoryPart]
 	// SealedKeys iterates over a tenant's keys that can be re-encrypted and are sealed under a generation for which due
 	// returns true. It yields a pointer to each record, with its identifier and its current sealed key.
 	SealedKeys(tenant string, due func(generation uint32) bool) iter.Seq2[any, command.ResealedKey]
@@ -222,6 +222,14 @@ type TenantView interface {
 type TenantLookups interface {
 	// ContextsGrantedTo is like ContextsIn for the contexts that an application's grants and prefix grants cover.
 	ContextsGrantedTo(a *entity.Application, s entity.Span) iter.Seq[*entity.Context]
+	// ContextNamesGrantedTo is like ContextsGrantedTo, but reads only the names.
+	ContextNamesGrantedTo(a *entity.Application, s entity.Span) iter.Seq[string]
+	// DeletedTransitKeys returns the names of the contexts for which TransitDeleted is true.
+	DeletedTransitKeys() map[string]bool
+	// ScheduledContexts iterates over the contexts for which RotatesOnSchedule is true, in order of name.
+	ScheduledContexts() iter.Seq[*entity.Context]
+	// ContextsWithCertificates returns the sorted names of the contexts that have stored certificates.
+	ContextsWithCertificates() []string
 	// NamedKeyCandidates is like NamedKeysIn, but may omit the named keys that an application's grants do not cover.
 	NamedKeyCandidates(a *entity.Application, s entity.Span) iter.Seq[*keys.NamedKey]
 	VersionsInContext(name string) iter.Seq[*keys.Version] // including those of named keys

@@ -2,22 +2,19 @@
 //
 // It has the calls and results of hashicorp/go-memdb, which released versions use, so that a command has the same effect
 // on all of them. Each index is a copy-on-write B-tree, which needs a fraction of the memory of that library's radix trees.
+// Its leaves are pages, which a large table can keep packed; see Packing.
 package memdb
 
 import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-
-	"github.com/tidwall/btree"
 )
 
 const (
 	primaryIndex = "id"
 	// prefixSuffix, appended to the name of an index, makes the arguments of a query a prefix of the key.
 	prefixSuffix = "_prefix"
-	// degree gives nodes of up to 1 KiB. A write copies one on each level.
-	degree = 16
 )
 
 // Indexer converts the arguments of a query to an index key. It must also be a SingleIndexer or a MultiIndexer.
@@ -40,6 +37,8 @@ type MultiIndexer interface {
 type IndexSchema struct {
 	Unique  bool
 	Indexer Indexer
+	// Packing, if set for the primary index, applies to the whole table.
+	Packing *Packing
 }
 
 // Schema maps the name of each table to its indexes, which must include the unique primary index "id".
@@ -48,6 +47,7 @@ type Schema map[string]map[string]*IndexSchema
 type index struct {
 	*IndexSchema
 	slot   int // in a list of trees
+	table  *table
 	prefix bool
 }
 
@@ -63,8 +63,6 @@ type layout struct {
 	visits atomic.Pointer[atomic.Int64]
 }
 
-type tree = btree.Map[string, any]
-
 // MemDB is a database. It is safe for concurrent use.
 type MemDB struct {
 	*layout
@@ -74,13 +72,20 @@ type MemDB struct {
 
 // New returns an empty database.
 func New(schema Schema) (*MemDB, error) {
-	db, empty := &MemDB{layout: &layout{tables: map[string]*table{}}}, btree.NewMap[string, any](degree)
+	db := &MemDB{layout: &layout{tables: map[string]*table{}}}
 	var trees []*tree
 	for name, indexes := range schema {
+		if indexes[primaryIndex] == nil {
+			return nil, fmt.Errorf("memdb: table %s has no primary index", name)
+		}
+
 		t := &table{byName: map[string]index{}}
 		for by, s := range indexes {
-			x := index{IndexSchema: s, slot: len(trees)}
-			trees, t.byName[by], t.byName[by+prefixSuffix] = append(trees, empty), x, index{s, x.slot, true}
+			x := index{IndexSchema: s, slot: len(trees), table: t}
+			trees = append(trees, newTree(indexes[primaryIndex].Packing))
+			t.byName[by] = x
+			t.byName[by+prefixSuffix] = index{IndexSchema: s, slot: x.slot, table: t, prefix: true}
+
 			_, single := s.Indexer.(SingleIndexer)
 			_, multi := s.Indexer.(MultiIndexer)
 			switch {
@@ -91,9 +96,6 @@ func New(schema Schema) (*MemDB, error) {
 			default:
 				return nil, fmt.Errorf("memdb: index %s of table %s is not valid", by, name)
 			}
-		}
-		if t.primary.IndexSchema == nil {
-			return nil, fmt.Errorf("memdb: table %s has no primary index", name)
 		}
 		db.tables[name] = t
 	}

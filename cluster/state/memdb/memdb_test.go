@@ -3,6 +3,7 @@ package memdb
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -28,6 +29,8 @@ func (f fields) FromObject(r any) (bool, []byte, error) {
 	return parts[0] != "", key, err
 }
 
+var byID = fields(func(r *row) []any { return []any{r.group, r.id} })
+
 type words struct{ fields }
 
 func (words) FromObject(r any) (bool, [][]byte, error) {
@@ -50,11 +53,18 @@ func must[T any](v T, err error) T {
 
 // Nodes of a released version must compute the same state, so every query must return what their library returns.
 func TestResultsEqualThoseOfTheReleasedLibrary(t *testing.T) {
+	t.Run("open", func(t *testing.T) { compareWithReleasedLibrary(t, nil) })
+	t.Run("packed", func(t *testing.T) { compareWithReleasedLibrary(t, rowPacking(true)) })
+}
+
+func compareWithReleasedLibrary(t *testing.T, packing *Packing) {
+	t.Helper()
+	same := func(a, b any) bool { return a == b || packing != nil && reflect.DeepEqual(a, b) }
 	indexes := map[string]*IndexSchema{
-		"id":    {true, fields(func(r *row) []any { return []any{r.group, r.id} })},
-		"name":  {true, fields(func(r *row) []any { return []any{r.group, r.name} })},
-		"tag":   {false, fields(func(r *row) []any { return []any{r.tag, r.name} })},
-		"words": {false, words{}},
+		"id":    {Unique: true, Indexer: byID, Packing: packing},
+		"name":  {Unique: true, Indexer: fields(func(r *row) []any { return []any{r.group, r.name} })},
+		"tag":   {Indexer: fields(func(r *row) []any { return []any{r.tag, r.name} })},
+		"words": {Indexer: words{}},
 	}
 	table := &released.TableSchema{Name: "t", Indexes: map[string]*released.IndexSchema{}}
 	for name, x := range indexes {
@@ -68,14 +78,17 @@ func TestResultsEqualThoseOfTheReleasedLibrary(t *testing.T) {
 	query := func(a *Txn, b *released.Txn) {
 		by := pick("id", "name", "tag", "words") + pick("", prefixSuffix)
 		args := []any{pick("A", "a", "b", "c", "z"), number()}[:random.IntN(3)]
-		if got, want := must(a.First("t", by, args...)), must(b.First("t", by, args...)); got != want {
+		if got, want := must(a.First("t", by, args...)), must(b.First("t", by, args...)); !same(got, want) {
 			t.Fatalf("First by %s %v: got %v, want %v", by, args, got, want)
+		}
+		if got, want := must(a.Count("t", by, "", args...)), len(drain(must(b.Get("t", by, args...)))); got != want {
+			t.Fatalf("Count by %s %v: got %d, want %d", by, args, got, want)
 		}
 		kind := random.IntN(3)
 		got := must([]func(string, string, ...any) (*Iterator, error){a.Get, a.LowerBound, a.ReverseLowerBound}[kind]("t", by, args...))
 		want := must([]func(string, string, ...any) (released.ResultIterator, error){b.Get, b.LowerBound, b.ReverseLowerBound}[kind]("t", by, args...))
 		later = append(later, func() {
-			if got, want := drain(got), drain(want); !slices.Equal(got, want) {
+			if got, want := drain(got), drain(want); !slices.EqualFunc(got, want, same) {
 				t.Fatalf("iterator %d by %s %v: got %d rows, want %d", kind, by, args, len(got), len(want))
 			}
 		})
@@ -100,7 +113,7 @@ func TestResultsEqualThoseOfTheReleasedLibrary(t *testing.T) {
 				later = append(later, func() { query(a, b) })
 			}
 		}
-		if !slices.EqualFunc(a.Changes(), b.Changes(), func(x Change, y released.Change) bool { return x.Before == y.Before && x.After == y.After }) {
+		if !slices.EqualFunc(a.Changes(), b.Changes(), func(x Change, y released.Change) bool { return same(x.Before, y.Before) && same(x.After, y.After) }) {
 			t.Fatalf("changes: got %v, want %v", a.Changes(), b.Changes())
 		}
 		if random.IntN(5) > 0 {

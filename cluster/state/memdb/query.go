@@ -3,8 +3,6 @@ package memdb
 import (
 	"fmt"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // resolve returns an index and the key that the arguments stand for, which is empty if there are none.
@@ -28,55 +26,123 @@ func (t *Txn) First(table, by string, args ...any) (record any, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	key := string(raw)
+	records := t.recordsOf(x)
 	if x.Unique && !x.prefix && len(args) > 0 {
-		record, _ = t.trees[x.slot].Get(key)
-		return record, nil
+		return records.of(t.trees[x.slot].get(key)), nil
 	}
-	t.trees[x.slot].Ascend(key, func(found string, r any) bool {
-		if strings.HasPrefix(found, key) {
-			record = r
-		}
-		return false
-	})
-	return record, nil
+
+	c, _ := t.trees[x.slot].seek(key)
+	if e := c.next(); e != nil && strings.HasPrefix(e.key, key) {
+		return records.of(e.value), nil
+	}
+	return nil, nil //nolint:nilnil // as in hashicorp/go-memdb
 }
+
+// records finds the records for the values of an index.
+type records struct {
+	primary   *tree
+	secondary bool
+}
+
+func (t *Txn) recordsOf(x index) records {
+	primary := x.table.primary.slot
+	return records{primary: t.trees[primary], secondary: x.slot != primary}
+}
+
+// stored returns the value in the primary index that a value stands for.
+func (r records) stored(value any) any {
+	if id, ok := value.(*encodedValue); ok && r.secondary {
+		return r.primary.get(string(id.bytes))
+	}
+	return value
+}
+
+func (r records) of(value any) any { return r.primary.packing.record(r.stored(value)) }
 
 // Iterator returns records in the order of an index. It does not see later writes.
 type Iterator struct {
-	layout         *layout
-	at             btree.MapIter[string, any]
-	prefix         string
-	valid, reverse bool
+	layout        *layout
+	records       records
+	at            cursor
+	prefix        string
+	reverse, done bool
+}
+
+// advance returns the next entry, or nil at the end.
+func (it *Iterator) advance() (e *entry) {
+	switch {
+	case it.done:
+	case it.reverse:
+		e = it.at.previous()
+	default:
+		e = it.at.next()
+	}
+
+	it.done = e == nil || !strings.HasPrefix(e.key, it.prefix)
+	if it.done {
+		return nil
+	}
+
+	it.layout.visit()
+	return e
 }
 
 // Next returns the next record, or nil at the end.
 func (it *Iterator) Next() any {
-	if !it.valid || !strings.HasPrefix(it.at.Key(), it.prefix) {
-		return nil
+	if e := it.advance(); e != nil {
+		return it.records.of(e.value)
 	}
-	it.layout.visit()
-	record := it.at.Value()
-	if it.reverse {
-		it.valid = it.at.Prev()
-	} else {
-		it.valid = it.at.Next()
+	return nil
+}
+
+// NextKey is like Next, but returns the index key and decodes no record. It returns "" at the end.
+func (it *Iterator) NextKey() string {
+	if e := it.advance(); e != nil {
+		return e.key
 	}
-	return record
+	return ""
+}
+
+// NextEncoded is like Next, but returns the record's encoding, which the caller must not modify. The table must have a
+// Packing.
+func (it *Iterator) NextEncoded() []byte {
+	if e := it.advance(); e != nil {
+		return it.records.primary.packing.encoding(it.records.stored(e.value))
+	}
+	return nil
 }
 
 // Get iterates over the records whose keys start with the arguments.
 func (t *Txn) Get(table, by string, args ...any) (*Iterator, error) {
+	it, _, err := t.seek(table, by, args)
+	return it, err
+}
+
+// seek is like Get, but also reports whether the index has exactly the key that the arguments stand for.
+func (t *Txn) seek(table, by string, args []any) (it *Iterator, found bool, err error) {
 	x, key, err := t.resolve(table, by, args)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	if t.db != nil {
-		t.owned[x.slot] = false
+	t.freeze(x)
+
+	it = &Iterator{layout: t.layout, records: t.recordsOf(x), prefix: string(key)}
+	it.at, found = t.trees[x.slot].seek(it.prefix)
+	return it, found, nil
+}
+
+// freeze makes later writes copy the trees that a reader of an index uses.
+func (t *Txn) freeze(x index) {
+	if t.db == nil {
+		return
 	}
-	it := &Iterator{layout: t.layout, at: t.trees[x.slot].Iter(), prefix: string(key)}
-	it.valid = it.at.Seek(it.prefix)
-	return it, nil
+
+	t.owned[x.slot] = false
+	if x.table.primary.Packing != nil {
+		t.owned[x.table.primary.slot] = false
+	}
 }
 
 // LowerBound iterates from the given key to the end of the index.
@@ -90,14 +156,13 @@ func (t *Txn) LowerBound(table, by string, args ...any) (*Iterator, error) {
 
 // ReverseLowerBound iterates from the given key back to the start of the index.
 func (t *Txn) ReverseLowerBound(table, by string, args ...any) (*Iterator, error) {
-	it, err := t.Get(table, by, args...)
-	switch {
-	case err != nil:
+	it, found, err := t.seek(table, by, args)
+	if err != nil {
 		return nil, err
-	case !it.valid:
-		it.valid = it.at.Last()
-	case it.at.Key() != it.prefix:
-		it.valid = it.at.Prev()
+	}
+
+	if found {
+		it.at.next() // so that the iteration starts with this entry
 	}
 	it.prefix, it.reverse = "", true
 	return it, nil

@@ -58,8 +58,8 @@ func (t *Txn) Snapshot() *Txn {
 
 func (t *Txn) writable(x index) *tree {
 	if !t.owned[x.slot] {
-		shared := *t.trees[x.slot] // Copy modifies its receiver, which others may be reading
-		t.trees[x.slot], t.owned[x.slot] = shared.Copy(), true
+		t.trees[x.slot] = t.trees[x.slot].clone()
+		t.owned[x.slot] = true
 	}
 	return t.trees[x.slot]
 }
@@ -84,10 +84,12 @@ func (t *Txn) write(name string, record, next any) error {
 	var old any
 	id := string(key)
 	if next != nil {
-		old, _ = t.writable(table.primary).Set(id, next)
-	} else if old, _ = t.writable(table.primary).Delete(id); old == nil {
+		old = t.writable(table.primary).set(id, next)
+	} else if old = t.writable(table.primary).delete(id); old == nil {
 		return errNotFound
 	}
+	old = table.primary.Packing.record(old)
+
 	for _, x := range table.secondary {
 		if err := t.reindex(x, id, old, next); err != nil {
 			return err
@@ -109,15 +111,30 @@ func (t *Txn) reindex(x index, id string, old, next any) error {
 	if err != nil {
 		return err
 	}
+
 	if !slices.Equal(before, after) {
 		for _, key := range before {
-			t.writable(x).Delete(key)
+			t.writable(x).delete(key)
 		}
 	}
+
 	for _, key := range after {
-		t.writable(x).Set(key, next)
+		t.refer(x, key, id, next)
 	}
 	return nil
+}
+
+// refer makes a key of a secondary index lead to a record.
+func (t *Txn) refer(x index, key, id string, record any) {
+	if x.table.primary.Packing == nil {
+		t.writable(x).set(key, record)
+		return
+	}
+
+	current, found := t.trees[x.slot].get(key).(*encodedValue)
+	if !found || string(current.bytes) != id {
+		t.writable(x).set(key, &encodedValue{bytes: []byte(id)})
+	}
 }
 
 // appendKeys appends the keys of a record, which may be nil, in a secondary index.

@@ -71,6 +71,11 @@ func (a *Archive) Read(r io.Reader) (backups.LoadedState, error) {
 
 func (*Archive) ReadPast(r io.Reader) (*stamp.Past, error) { return state.ReadPast(r) }
 
+// ReadKeys lists the keys in a backup.
+func (*Archive) ReadKeys(r io.Reader) (keys.Inventory, []*entity.MasterKey, error) {
+	return state.ReadKeys(r)
+}
+
 type backupState struct {
 	ledger *SpyStore
 	state  *state.Backup

@@ -154,3 +154,6 @@ func (c *Context) validateTransit() error {
 	}
 	return nil
 }
+
+// RotatesOnSchedule reports whether the context's key is rotated by age or by count while the context is enabled.
+func (c *Context) RotatesOnSchedule() bool { return c.RotationDays > 0 || c.RotateAfter > 0 }

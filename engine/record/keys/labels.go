@@ -36,6 +36,9 @@ func LabelStem(label string) string {
 	return string(runes[:min(len(runes), most)])
 }
 
+// Is reports whether two records are of the same version. Their pointers can differ even within one view.
+func (v *Version) Is(other *Version) bool { return v.ID == other.ID }
+
 // DisplayedLabel adds the suffix .vN unless v holds the plain label: it is the newest certified version with that
 // label or, if there is none, the active one. Clients pick any match, so two versions must not share a label.
 // "listed" has the versions of v's key that have objects, newest first.
@@ -45,10 +48,10 @@ func DisplayedLabel(v *Version, class ObjectClass, listed []*Version) ObjectLabe
 		return other.KeepsSigning() && other.ObjectLabel(class).Label == l.Label
 	})
 	if holder < 0 {
-		holder = slices.Index(listed, v)
+		holder = slices.IndexFunc(listed, v.Is)
 	}
 
-	isHolder := holder >= 0 && listed[holder] == v
+	isHolder := holder >= 0 && listed[holder].Is(v)
 	if l.Label != "" && !isHolder {
 		l.Label = fmt.Sprintf("%s.v%d", LabelStem(l.Label), v.Number)
 	}

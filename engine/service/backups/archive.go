@@ -16,6 +16,9 @@ type Archive interface {
 	Take() (*StateBackup, error)
 	// Read decodes the complete output of StateBackup.Write into a separate state. The live state is not affected.
 	Read(r io.Reader) (LoadedState, error)
+	// ReadKeys is like Read, but builds no state. It returns the backup's keys, and the live master keys that its keys and
+	// secrets depend on.
+	ReadKeys(r io.Reader) (inventory keys.Inventory, needed []*entity.MasterKey, err error)
 	// ReadPast is like Read, but decodes only the history, which is much cheaper.
 	ReadPast(r io.Reader) (*stamp.Past, error)
 }

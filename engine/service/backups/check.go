@@ -319,12 +319,13 @@ func (s *Service) readKeys(ctx context.Context, t *BackupTarget, id string) (key
 		return nil, fault.Wrap(fault.HSMUnavailable, opBackup, "the backup keys are unavailable", err)
 	}
 	defer destroyAll(sealing)
-	state, err := readBody(ctx, t.Storage, id, sealing, s.config.Archive.Read)
+
+	inventory, needed, err := s.readContents(ctx, t, id, sealing)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.goneKeyIn(id, state); err != nil {
+	if err := firstNeeded(s.goneKeys(), needed); err != nil {
 		return nil, err
 	}
-	return state.KeyInventory(), nil
+	return inventory, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/clock"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/deadline"
 )
 
@@ -68,6 +71,23 @@ func (s *Service) neededKeys(id string, state LoadedState) (needed []*entity.Mas
 
 	s.needs.known.Store(id, needed)
 	return needed
+}
+
+// readContents reads and authenticates a backup without building a state. It returns the keys in it, and the master keys
+// on which they depend.
+func (s *Service) readContents(
+	ctx context.Context, t *BackupTarget, id string, sealing []sensitive.Bytes,
+) (inventory keys.Inventory, needed []*entity.MasterKey, err error) {
+	needed, err = readBody(ctx, t.Storage, id, sealing, func(r io.Reader) (needed []*entity.MasterKey, err error) {
+		inventory, needed, err = s.config.Archive.ReadKeys(r)
+		return needed, err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+
+	s.needs.known.Store(id, needed)
+	return inventory, needed, nil
 }
 
 // goneKeyIn returns a goneKeyError if the contents of a backup need a master key that is gone.
@@ -192,11 +212,11 @@ func (s *Service) awaitKeyNeeds(list []BackupInfo, targets []BackupTarget) {
 func (s *Service) readKeyNeeds(ctx context.Context, list []BackupInfo, targets []BackupTarget) {
 	ctx, cancel := deadline.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	keys, err := s.backupKeys(ctx)
+	sealing, err := s.backupKeys(ctx)
 	if err != nil {
 		return // an HSM outage is reported separately
 	}
-	defer destroyAll(keys)
+	defer destroyAll(sealing)
 
 	for _, b := range list {
 		i := slices.IndexFunc(targets, func(t BackupTarget) bool { return t.Name == b.Target && t.Node == b.Node })
@@ -204,8 +224,6 @@ func (s *Service) readKeyNeeds(ctx context.Context, list []BackupInfo, targets [
 			continue
 		}
 
-		if state, err := readBody(ctx, targets[i].Storage, b.ID, keys, s.config.Archive.Read); err == nil {
-			s.neededKeys(b.ID, state)
-		}
+		_, _, _ = s.readContents(ctx, &targets[i], b.ID, sealing) // an unreadable backup stays a possible case
 	}
 }

@@ -74,7 +74,7 @@ type Service struct {
 	runs     backupState
 	checker  backupChecker
 	surveyor surveyor
-	keyCount keyCountCache
+	keyCount keyCount
 	needs    keyNeeds
 	started  time.Time
 

@@ -3,24 +3,16 @@ package backups
 import (
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/nodes"
-	"cryptoserve/engine/usecase"
 )
 
-const (
-	// If the cluster has more than manyKeys keys, the result of keysNotBackedUp is cached for keyCountTTL, and beyond
-	// that while no key changes. This limits the work that unauthenticated status requests can cause.
-	manyKeys    = 2000
-	keyCountTTL = 10 * time.Second
-	// futureAlertDuration is how long the warning about a future-dated backup stays active. The period starts at the
-	// next correctly dated backup.
-	futureAlertDuration = 24 * time.Hour
-)
+// futureAlertDuration is how long the warning about a future-dated backup stays active. The period starts at the next
+// correctly dated backup.
+const futureAlertDuration = 24 * time.Hour
 
 // BackupStatus is what this node has verified about the cluster's backups.
 type BackupStatus struct {
@@ -96,36 +88,6 @@ func (s *Service) missingBackup() *nodes.Problem {
 		NextStep: "Run 'cryptoserve backup list' to see the cause. Mount the share or repair the target, then run " +
 			"'cryptoserve backup create'.",
 	}
-}
-
-// keyCountCache caches the result of keysNotBackedUp for a large state.
-type keyCountCache struct {
-	mu      sync.Mutex
-	run     *entity.BackupRun
-	missing int
-	until   time.Time
-	// revision is the usecase.KeyRevision of the state, and backedUp the size of the backup's inventory.
-	revision any
-	backedUp int
-}
-
-// keysNotBackedUp counts the keys in use that the latest retrievable backup lacks.
-func (s *Service) keysNotBackedUp(result *checkResult) int {
-	c := &s.keyCount
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	view := s.store.View()
-	revision := usecase.KeyRevision(view)
-	if c.run == result.latest && c.backedUp == len(result.keys) && (c.revision == revision || time.Now().Before(c.until)) {
-		return c.missing
-	}
-	current := view.KeyInventory()
-	c.revision, c.backedUp = nil, len(result.keys)
-	c.run, c.missing, c.until = result.latest, current.MissingFrom(result.keys), time.Time{}
-	if len(current) > manyKeys {
-		c.revision, c.until = revision, time.Now().Add(keyCountTTL)
-	}
-	return c.missing
 }
 
 func (s *Service) keysNotBackedUpWarning(n, unchecked int) nodes.Problem {

@@ -90,7 +90,7 @@ func (s *Service) requireRehearsedBackup(ctx context.Context, view usecase.View,
 	}
 
 	held := state.KeyInventory()
-	if slices.ContainsFunc(r.versions, func(v *keys.Version) bool { return held[v.ID].Count == 0 }) {
+	if slices.ContainsFunc(r.versions, func(v *keys.Version) bool { return !held.Has(v.ID) }) {
 		return conflictf("the rehearsed backup %s lacks some keys of generation %d; %s", id, r.source, advice)
 	}
 	return nil

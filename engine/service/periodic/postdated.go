@@ -27,7 +27,7 @@ func (s *Service) noticePostdated() {
 			continue
 		}
 
-		for c := range k.tenant.ContextsIn(entity.Span{}) {
+		for c := range k.contexts() {
 			k.contextDue(c)
 		}
 		for o := range k.tenant.NamedKeysIn(entity.Span{}) {

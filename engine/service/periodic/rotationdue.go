@@ -2,6 +2,7 @@ package periodic
 
 import (
 	"context"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -89,13 +90,21 @@ const (
 	dueUnasked               // by a default schedule, by count or after a master key rotation
 )
 
+// contexts iterates over the contexts that can be due.
+func (k *rotationCheck) contexts() iter.Seq[*entity.Context] {
+	if k.replaced == nil {
+		return k.tenant.ScheduledContexts()
+	}
+	return k.tenant.ContextsIn(entity.Span{})
+}
+
 func (k *rotationCheck) contextDue(c *entity.Context) bool { return k.contextCause(c) != notDue }
 
 func (k *rotationCheck) contextCause(c *entity.Context) rotationCause {
 	if c == nil {
 		return notDue
 	}
-	scheduled := k.enabled && c.Status == entity.Enabled && (c.RotationDays > 0 || c.RotateAfter > 0)
+	scheduled := k.enabled && c.Status == entity.Enabled && c.RotatesOnSchedule()
 	if !scheduled && k.replaced == nil {
 		return notDue
 	}
@@ -216,7 +225,7 @@ func (r *taskRound) rotateDue(ctx context.Context, view usecase.View, tenant str
 	}
 
 	var fast, slow []any
-	for c := range k.tenant.ContextsIn(entity.Span{}) {
+	for c := range k.contexts() {
 		if k.contextDue(c) {
 			fast = append(fast, c)
 		}

@@ -144,7 +144,7 @@ func (w *viewer) find(ref keys.ObjectRef) (*Object, error) {
 		}
 	} else if v := w.tenant.Version(ref.ID); v != nil && w.sees(v.Context) && !hidden(v, ref.Class) {
 		k := w.tenant.NamedKey(v.KeyName)
-		if listed := w.listed(k); slices.Contains(listed, v) {
+		if listed := w.listed(k); slices.ContainsFunc(listed, v.Is) {
 			return w.keyObject(k, v, ref.Class, listed), nil
 		}
 	}

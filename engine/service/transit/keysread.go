@@ -127,23 +127,35 @@ func (s *Service) ReadDerivedKey(ctx context.Context, c *usecase.Call, name stri
 	return info, nil
 }
 
-// ListKeys lists the keys for which an application has any grant, sorted by name.
-func (s *Service) ListKeys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[keyref.TransitKey], error) {
+// ListKeys lists the names of the keys for which an application has any grant, sorted by name.
+func (s *Service) ListKeys(_ context.Context, c *usecase.Call, part usecase.Range) (usecase.List[string], error) {
 	r := c.Begin(rbac.ListTransitKeys)
 	app, tenant, err := s.base.AuthorizeApplication(c, rbac.ListTransitKeys, entity.Target{})
 	if err := s.base.Finish(c, &r, err); err != nil {
 		return nil, err
 	}
 	subject := c.Subject
-	return func(yield func(string, keyref.TransitKey) bool) {
+	return func(yield func(string, string) bool) {
+		deleted := tenant.DeletedTransitKeys()
 		for name := range transitNames(tenant, app, part) {
-			k := keyref.FindTransitKey(tenant, name)
-			visible := !k.Context.TransitDeleted() && rbac.ApplicationMay(subject, k.Grantee(app), rbac.ReadTransitKey, k.Context.Name)
-			if visible && !yield(name, k) {
+			context, grantee := grantScope(tenant, app, name)
+			visible := !deleted[context] && rbac.ApplicationMay(subject, grantee, rbac.ReadTransitKey, context)
+			if visible && !yield(name, name) {
 				return
 			}
 		}
 	}, nil
+}
+
+// grantScope returns the context and the grants that apply to the name of a context or named key. It reads the record of
+// a context only for a named key, because a tenant can have very many.
+func grantScope(tenant usecase.TenantView, app *entity.Application, name string) (context string, grantee *entity.Application) {
+	if tenant.NamedKey(name) == nil {
+		return name, app
+	}
+
+	k := keyref.FindTransitKey(tenant, name)
+	return k.Context.Name, k.Grantee(app)
 }
 
 // transitNames iterates over the sorted names of the contexts and named keys that app might see, without duplicates.
@@ -152,13 +164,13 @@ func transitNames(tenant usecase.TenantView, app *entity.Application, part useca
 		next, stop := iter.Pull(tenant.NamedKeyCandidates(app, part))
 		defer stop()
 		o, more := next()
-		for c := range tenant.ContextsGrantedTo(app, part) {
-			for ; more && o.Name <= c.Name; o, more = next() {
-				if o.Name != c.Name && !yield(o.Name) {
+		for name := range tenant.ContextNamesGrantedTo(app, part) {
+			for ; more && o.Name <= name; o, more = next() {
+				if o.Name != name && !yield(o.Name) {
 					return
 				}
 			}
-			if !yield(c.Name) {
+			if !yield(name) {
 				return
 			}
 		}

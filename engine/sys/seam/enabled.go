@@ -4,6 +4,9 @@ package seam
 
 import "time"
 
+// ForcesPacking is true.
+const ForcesPacking = true
+
 // Interval returns short.
 func Interval(_, short time.Duration) time.Duration { return short }
 

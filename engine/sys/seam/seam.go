@@ -6,6 +6,9 @@ package seam
 
 import "time"
 
+// ForcesPacking makes the lifecycle test's daemon keep its small tables as a node keeps large ones.
+const ForcesPacking = false
+
 // Interval returns normal, or short in the lifecycle test's daemon. It must not change any logic.
 func Interval(normal, short time.Duration) time.Duration { return normal }
 
