@@ -86,5 +86,5 @@ func (c *Cipher) Open(dst, body, associated []byte) ([]byte, error) {
 func (c *Cipher) Destroy() {
 	clear(c.key)
 	clear(c.nonceKey)
-	c.key, c.nonceKey, c.gcm = nil, nil, nil
+	*c = Cipher{params: c.params}
 }

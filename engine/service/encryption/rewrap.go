@@ -170,7 +170,9 @@ func (s *Service) rewrapItem(ctx context.Context, c *usecase.Call, scheme Scheme
 // finishRewrap rechecks an item's decryption and encryption. If the key was rotated meanwhile, it rewraps the item
 // again.
 func (s *Service) finishRewrap(ctx context.Context, c *usecase.Call, scheme Scheme, in *RewrapRequest, w *rewrappedItem) (EncryptResult, error) {
-	action, memo := rbac.RewrapBatch, in.shared.memo()
+	action := rbac.RewrapBatch
+	memo := in.shared.memo()
+
 	if err := s.recheckDecrypt(memo, c, action, w.decryptPlan, &w.decrypted, len(in.Ciphertext), &w.record); err != nil {
 		return EncryptResult{}, err
 	}

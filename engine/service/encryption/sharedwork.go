@@ -2,12 +2,19 @@ package encryption
 
 import (
 	"crypto/cipher"
+	"hash/maphash"
 
 	"cryptoserve/engine/format/envelope"
 	"cryptoserve/engine/format/transitcipher"
 	"cryptoserve/engine/internal/policyeval"
 	"cryptoserve/engine/record/keys"
 )
+
+// eagerKeys is the number of derived keys that a batch keeps before it knows that they recur. It keeps further keys only
+// at their second use, because holding 1,000 ciphers that are used once slows a batch down.
+const eagerKeys = 64
+
+var derivationSeed = maphash.MakeSeed()
 
 // sharedWork holds the derived keys and policy results that the items of a batch share. It replaces no check: each item
 // looks up its key version, and counts against its limits, before it gets a key from here.
@@ -19,6 +26,7 @@ type sharedWork struct {
 	sealers  map[sealerID]*envelope.Messages
 	openers  map[derivation]cipher.AEAD
 	transit  map[derivation]*transitcipher.Cipher
+	usedOnce map[uint64]struct{} // hashes of the derivation inputs whose keys were not kept
 }
 
 // derivation identifies a derived key.
@@ -34,9 +42,10 @@ type sealerID struct {
 
 func newSharedWork() *sharedWork {
 	return &sharedWork{
-		sealers: map[sealerID]*envelope.Messages{},
-		openers: map[derivation]cipher.AEAD{},
-		transit: map[derivation]*transitcipher.Cipher{},
+		sealers:  map[sealerID]*envelope.Messages{},
+		openers:  map[derivation]cipher.AEAD{},
+		transit:  map[derivation]*transitcipher.Cipher{},
+		usedOnce: map[uint64]struct{}{},
 	}
 }
 
@@ -53,6 +62,18 @@ func (w *sharedWork) memo() *policyeval.Memo {
 		return nil
 	}
 	return &w.policies
+}
+
+// worthKeeping notes the use of a key that is not held, and reports whether to keep it for later items.
+func (w *sharedWork) worthKeeping(input []byte) bool {
+	if len(w.openers)+len(w.transit) < eagerKeys {
+		return true
+	}
+
+	hash := maphash.Bytes(derivationSeed, input)
+	_, recurs := w.usedOnce[hash]
+	w.usedOnce[hash] = struct{}{}
+	return recurs
 }
 
 // sealer returns the message key for new format 4 ciphertexts.
@@ -94,7 +115,10 @@ func (w *sharedWork) openFrame(v *keys.Version, f *envelope.Frame, dek []byte, i
 	if err != nil {
 		return nil, err
 	}
-	w.openers[derivation{v.ID, string(f.Head())}] = opener
+
+	if head := f.Head(); w.worthKeeping(head) {
+		w.openers[derivation{v.ID, string(head)}] = opener
+	}
 	return plaintext, nil
 }
 
@@ -106,13 +130,20 @@ type TransitKey struct {
 	Context []byte // derivation context
 }
 
-// transitCipher returns the cipher for a key version and derivation context.
+// transitCipher returns the cipher for a key version and derivation context, or nil if the message shares none.
 func (w *sharedWork) transitCipher(key TransitKey) (*transitcipher.Cipher, error) {
+	if w == nil {
+		return nil, nil
+	}
+
 	if !key.Params.UsesContext() {
 		key.Context = nil
 	}
 	if c := w.transit[derivation{key.Version.ID, string(key.Context)}]; c != nil {
 		return c, nil
+	}
+	if !w.worthKeeping(key.Context) {
+		return nil, nil
 	}
 
 	c, err := key.Params.NewCipher(key.DEK, key.Context)
@@ -125,32 +156,30 @@ func (w *sharedWork) transitCipher(key TransitKey) (*transitcipher.Cipher, error
 
 // SealTransit appends a body in the transit format to dst. The caller must have counted the message; see SpendMessage.
 func (e *Encrypter) SealTransit(dst []byte, key TransitKey, plaintext, associated []byte) ([]byte, error) {
-	if e.shared == nil {
-		return key.Params.Seal(dst, key.DEK, key.Context, plaintext, associated)
-	}
-
 	if err := key.Params.CheckAssociatedData(associated); err != nil {
 		return nil, err
 	}
 
-	c, err := e.shared.transitCipher(key)
-	if err != nil {
+	switch c, err := e.shared.transitCipher(key); {
+	case err != nil:
 		return nil, err
+	case c != nil:
+		return c.Seal(dst, plaintext, associated)
+	default:
+		return key.Params.Seal(dst, key.DEK, key.Context, plaintext, associated)
 	}
-	return c.Seal(dst, plaintext, associated)
 }
 
 // OpenTransit decrypts a body in the transit format.
 func (in *DecryptRequest) OpenTransit(key TransitKey) ([]byte, error) {
-	if in.shared == nil {
+	switch c, err := in.shared.transitCipher(key); {
+	case err != nil:
+		return nil, err
+	case c != nil:
+		return c.Open(in.Dst[:0], in.Ciphertext, in.AssociatedData)
+	default:
 		return key.Params.Open(in.Dst[:0], key.DEK, key.Context, in.Ciphertext, in.AssociatedData)
 	}
-
-	c, err := in.shared.transitCipher(key)
-	if err != nil {
-		return nil, err
-	}
-	return c.Open(in.Dst[:0], in.Ciphertext, in.AssociatedData)
 }
 
 // PolicyMemo returns the policy results of the request's batch, or nil for a single message.

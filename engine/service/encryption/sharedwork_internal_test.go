@@ -39,3 +39,34 @@ func TestTransitKeysAreDerivedOncePerVersionAndContext(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyRecurringKeysAreKeptBeyondTheEagerOnes(t *testing.T) {
+	t.Parallel()
+	const contexts = 3 * eagerKeys
+
+	shared := newSharedWork()
+	defer shared.release()
+	encrypter := Encrypter{shared: shared}
+
+	for pass, want := range []int{eagerKeys, contexts} {
+		for i := range contexts {
+			key := TransitKey{
+				Version: &keys.Version{ID: "one"},
+				Params:  transitcipher.Params{Algorithm: algs.AES256GCM, Derived: true},
+				DEK:     bytes.Repeat([]byte{1}, 32),
+				Context: []byte{byte(i)},
+			}
+			body, err := encrypter.SealTransit(nil, key, []byte("secret"), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := key.Params.Open(nil, key.DEK, key.Context, body, nil); err != nil {
+				t.Fatalf("pass %d, context %d: got %v, want a valid ciphertext", pass, i, err)
+			}
+		}
+
+		if got := len(shared.transit); got != want {
+			t.Errorf("pass %d: got %d keys, want %d", pass, got, want)
+		}
+	}
+}
