@@ -6,6 +6,8 @@
 // each round, the benchmark sends requests to one server after another over 16 keep-alive connections, so that
 // background activity on the host affects all servers equally. It reports the median of the per-round throughput ratios.
 //
+// As in production, the daemons have a backup and two policies, one of which is evaluated on every call.
+//
 // Each kind of request has its own baseline:
 //
 //   - Single requests and streams are compared with the bare server.
@@ -19,11 +21,12 @@
 // Vault server. `make bench-kmip` compares KMIP Get with native decryption, and measures Locate and a burst of
 // connections. `make bench-scale` measures nodes with up to 1,000,000 records, which it writes as snapshots.
 //
-// Three more groups run with `make bench-transit BENCHFLAGS='--only GROUP'`:
+// Four more groups run with `make bench-transit BENCHFLAGS='--only GROUP'`:
 //
 //   - steady repeats the comparison with Vault, including all background work on the node's audit log.
 //   - soak loads a node that has an archive and a sink, and prints its rate, backlogs and resource use each minute.
 //     Short turns of the baseline server, during which the node is suspended, measure the host's speed.
+//   - sharing compares the CPU time of batch decryption, rewrap and size policies with that of batch encryption.
 //   - costs measures hybrid contexts, ciphertext overhead, audit disk use and, with strace, a disk with 10 ms syncs.
 //
 // The benchmarks in hsm and engine/format/envelope measure those packages in isolation. The final table compares each

@@ -53,6 +53,7 @@ func transitLoad(tb testing.TB, s *server, size, items int) *load {
 func (s *bench) transit(b *testing.B) {
 	dir := s.folder(b, partTransit)
 	native := mustStart(b, "native", dir, s.daemon, "dev", "--dir", dir, "--listen", "127.0.0.1:0", "--vault")
+	native.prepareAsProduction(b)
 	token, err := os.ReadFile(filepath.Join(dir, "vault.token"))
 	if err != nil {
 		b.Fatal(err)

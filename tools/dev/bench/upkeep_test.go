@@ -42,6 +42,7 @@ func (s *bench) upkeepNode(b *testing.B, settings object) *scaleNode {
 
 	// The dev command provisions the node and writes its tokens, but only serve reloads the configuration.
 	n := s.newNode(b, "--config", path).start(b)
+	n.prepareAsProduction(b)
 	fatalIf(b, n.stop())
 	n.command = []string{s.daemon, "serve", "--config", filepath.Join(n.dir, "config.yaml")}
 	return n.start(b)
