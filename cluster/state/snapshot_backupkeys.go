@@ -19,9 +19,9 @@ type backupKeys struct {
 	kept        *memdb.Txn // has only the master keys and the cluster settings
 }
 
-// ReadKeys verifies the output of Backup.Write against its trailer, without building a state. It returns what
-// View.KeyInventory would, and the live master keys for which Backup.KeysUnder would name something. The reader must
-// authenticate the data.
+// ReadKeys decodes each record in the output of Backup.Write and verifies the trailer, without building a state. It
+// returns what View.KeyInventory would, and the live master keys for which Backup.KeysUnder would name something. The
+// reader must authenticate the data.
 func ReadKeys(r io.Reader) (inventory keys.Inventory, needed []*entity.MasterKey, err error) {
 	c := &backupKeys{
 		inventory: keys.Inventory{}, generations: map[uint32]bool{}, legacy: map[keys.LegacyCount]int{},
@@ -56,8 +56,7 @@ func (c *backupKeys) read(r io.Reader) error {
 
 	_, err := in.records(func(_ []byte, i item) error {
 		t, err := tableNumbered(i.Table)
-		collect := collectors[i.Table]
-		if err != nil || collect == nil {
+		if err != nil {
 			return err
 		}
 
@@ -65,17 +64,18 @@ func (c *backupKeys) read(r io.Reader) error {
 		if _, err := command.UnmarshalFirstTrusted(i.Record, record); err != nil {
 			return fmt.Errorf("record of table %s: %w", t.name, err)
 		}
-		collect(record)
+
+		collectors[i.Table](record)
 		return nil
 	})
 	return err
 }
 
-// keyCollector returns the function that adds a record of this kind to c, or nil if the kind holds no keys.
+// keyCollector returns the function that adds a record of this kind to c.
 func (k *recordKind[R]) keyCollector(c *backupKeys) func(record any) {
 	m := k.material
 	if m == nil {
-		return nil
+		return func(any) {}
 	}
 
 	return func(record any) {

@@ -30,9 +30,12 @@ func packedVersions() *memdb.Packing {
 	return packing
 }
 
-// sameRecord reports whether two records of a kind, which may be nil, have the same contents.
+// sameRecord reports whether two records of a kind have the same contents, or are both nil.
 func sameRecord[R any](a, b *R) bool {
-	return a == b || bytes.Equal(encodedRecord(a), encodedRecord(b))
+	if a == nil || b == nil {
+		return a == b
+	}
+	return bytes.Equal(encodedRecord(a), encodedRecord(b))
 }
 
 // ForcePacking makes all states pack even their smallest tables; see memdb.Packing.Forced. A test binary must call it

@@ -3,10 +3,18 @@ package backups
 import (
 	"maps"
 	"sync"
+	"time"
 
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/usecase"
+)
+
+// Even without reading them, an update visits every part of the inventory. If there are more than manyParts, updates are
+// at least updatePause apart. This limits the work that unauthenticated status requests can cause.
+const (
+	manyParts   = 1000
+	updatePause = time.Second
 )
 
 // keyCount holds the last result of keysNotBackedUp, so that the next call reads only the keys that have changed.
@@ -19,8 +27,9 @@ type keyCount struct {
 	live     map[uint32]bool
 	byPart   map[uint64]int // by keys.InventoryPart.ID
 
-	revision any // the usecase.KeyRevision of the state
-	missing  int
+	revision  any // the usecase.KeyRevision of the state
+	missing   int
+	updatedAt time.Time
 }
 
 // keysNotBackedUp counts the keys in use that the latest retrievable backup lacks.
@@ -39,9 +48,11 @@ func (s *Service) keysNotBackedUp(result *checkResult) int {
 		c.byPart, c.revision = nil, nil
 	}
 
-	if c.revision != revision {
+	pausing := len(c.byPart) > manyParts && time.Since(c.updatedAt) < updatePause
+	if c.revision != revision && !pausing {
 		c.update(view, result.keys)
 		c.revision = revision
+		c.updatedAt = time.Now()
 	}
 	return c.missing
 }
