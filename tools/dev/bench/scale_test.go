@@ -132,6 +132,11 @@ func (s *bench) scaleStartup(b *testing.B, p population) {
 	empty, full := s.newNode(b).start(b), s.seededNode(b, p).start(b)
 	show(b, "start", full.startupCost(b))
 	full.verifySeed(b, p)
+	for _, n := range []*scaleNode{empty, full} {
+		n.prepareAsProduction(b)
+		n.cpuUntilSettled(b)
+	}
+
 	base, loaded := &row{load: encryptLoad(b, empty.server, goalSize)}, &row{load: encryptLoad(b, full.server, goalSize)}
 	s.take(b, s.rounds, s.slice, base, loaded)
 	m := compared(loaded, base, "empty")

@@ -178,19 +178,20 @@ func (s *server) startupCost(b *testing.B) metrics {
 	return metrics{"ready-cpu-s": s.totalCPU(b).Seconds(), "ready-s": s.started.Seconds(), "ready-peak-MB": s.peakMB(b)}
 }
 
-// scaleOperation is a request of the Vault API. Except for a login, the name of a record is appended to its path.
+// scaleOperation is a request of the Vault API. Except for a login, a record's name and the suffix follow its path.
 type scaleOperation struct {
 	name, path string
 	body       object
+	suffix     string
 }
 
 const loginPath = "/v1/auth/approle/login"
 
 var (
-	keyCreation     = scaleOperation{"create-key", "/v1/transit/keys/", object{}}
-	firstEncryption = scaleOperation{"first-encryption", "/v1/transit/encrypt/", object{"plaintext": plaintext(goalSize)}}
+	keyCreation     = scaleOperation{"create-key", "/v1/transit/keys/", object{}, ""}
+	firstEncryption = scaleOperation{"first-encryption", "/v1/transit/encrypt/", object{"plaintext": plaintext(goalSize)}, ""}
 	appRoleLogin    = scaleOperation{name: "login", path: loginPath}
-	secretWrite     = scaleOperation{"write-secret", "/v1/secret/data/", object{"data": object{"v": strings.Repeat("x", 1016)}}}
+	secretWrite     = scaleOperation{"write-secret", "/v1/secret/data/", object{"data": object{"v": strings.Repeat("x", 1016)}}, ""}
 )
 
 // each performs op once for each of count customers, starting with the given one. It excludes the TLS handshakes.
@@ -201,7 +202,7 @@ func (n *scaleNode) each(b *testing.B, op scaleOperation, first, count, connecti
 			requests[i] = request(b, n.server, loginPath, n.logins[i%len(n.logins)])
 			requests[i] = bytes.Replace(requests[i], []byte("Authorization: Bearer "+n.token+"\r\n"), nil, 1)
 		} else {
-			requests[i] = request(b, n.server, op.path+customer(first+i), op.body)
+			requests[i] = request(b, n.server, op.path+customer(first+i)+op.suffix, op.body)
 		}
 	}
 	conns, errs := make([]*conn, connections), make([]error, connections)
