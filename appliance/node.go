@@ -51,6 +51,7 @@ type node struct {
 	wrapPeerLog func(*slog.Logger) *slog.Logger // may be nil
 
 	setupCustodians *entity.Custodians // the key ceremony chosen for initial setup, or nil
+	masterKeyCheck  string             // the result of the master key cross-check during initial setup
 
 	audit          *audit.Log
 	clock          *clock.Guard

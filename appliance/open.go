@@ -153,9 +153,23 @@ func (n *node) openHSM(ctx context.Context, pin sensitive.Bytes) error {
 	return n.attachHSM(func(m *hsmops.Manager) error { return m.Open(ctx, pin) })
 }
 
-// provisionHSM opens the HSM of a new cluster and creates or adopts its keys.
+// provisionHSM opens the HSM of a new cluster and creates or adopts its keys. It then cross-checks the master key,
+// before any key store connects. A failure leaves the keys to the next attempt, as an interruption does.
 func (n *node) provisionHSM(ctx context.Context) error {
-	return n.attachHSM(func(m *hsmops.Manager) error { return m.Provision(ctx, n.setupCustodians) })
+	return n.attachHSM(func(m *hsmops.Manager) error {
+		if err := m.Provision(ctx, n.setupCustodians); err != nil {
+			return err
+		}
+
+		check, err := m.Token().CrossCheckMasterKey(ctx)
+		if err != nil {
+			return fmt.Errorf("HSM: %w", err)
+		}
+
+		n.masterKeyCheck = check.String()
+		n.log.Info("master key cross-check", "verified", check.Verified, "detail", check.Detail)
+		return nil
+	})
 }
 
 // attachHSM creates the HSM manager and calls the function open to connect it. It then creates the certificate manager,

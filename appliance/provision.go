@@ -225,11 +225,12 @@ func (n *node) provisionFirstNode(
 	return record, err
 }
 
-// setupNotes returns follow-up instructions for the operator of the new node.
+// setupNotes returns follow-up instructions for the operator of the new node, and the result of the cross-check.
 func (n *node) setupNotes() []wire.AnswerNote {
 	notes := []wire.AnswerNote{{Answer: datadir.ForceNewFile, Detail: "Move " + n.cfg.Dir().Path(datadir.ForceNewFile) +
 		" off this host and store it offline, like a password. After a permanent quorum loss it lets one surviving " +
 		"node force a new cluster ('cryptoserved cluster force-new'); without it you must restore a backup."}}
+	notes = append(notes, wire.AnswerNote{Answer: "master key", Detail: "The key is " + n.masterKeyCheck + "."})
 	if external := n.pki.Server().External(); external != nil {
 		notes = append(notes,
 			wire.AnswerNote{Answer: "config.tls", Detail: "The API presents a certificate issued by " +

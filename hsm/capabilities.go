@@ -45,6 +45,8 @@ const (
 	FeatureWrappedKeys       = "wrapped keys"
 	FeatureResidentKeys      = "resident keys"
 	FeatureNonExtractable    = "non-extractable keys cannot be wrapped"
+	// FeatureCrossCheck has its result in Report.CrossCheck.
+	FeatureCrossCheck = "crypto11 cross-check"
 )
 
 // probedAlgorithms has one algorithm from each family of HSM-protected keys.

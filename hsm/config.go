@@ -104,6 +104,8 @@ type Config struct {
 	officer bool
 	// publicSession allows NoLogin even if the PKCS#11 token requires a login, because only public objects are used.
 	publicSession bool
+	// optionalLogin means that the caller can do without the login, which must then not risk a PIN attempt.
+	optionalLogin bool
 	// noKeyCheck disables the part of the periodic health check that looks for the wrapping keys and for master keys
 	// after generation 1. Tests set it so that a health check does not consume a fault that was injected for another
 	// call.

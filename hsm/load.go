@@ -328,7 +328,7 @@ var absentKeyKCV = make([]byte, kcvBytes)
 
 // hmacKCV computes the check value of an HMAC key.
 func (t *Token) hmacKCV(s *session, key pkcs11.ObjectHandle) ([]byte, error) {
-	mac, err := t.hmac(s, key, []byte("cryptoserve/kcv"))
+	mac, err := t.hmac(s, key, []byte(checkInput))
 	if err != nil {
 		return nil, err
 	}

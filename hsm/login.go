@@ -30,10 +30,30 @@ func (c *Config) checkLogin(op string, flags uint) error {
 	case c.NoLogin && flags&pkcs11.CKF_LOGIN_REQUIRED != 0:
 		return fault.New(fault.Malformed, op, "the PKCS#11 token requires a login, but login is disabled; "+
 			"remove the login setting and configure the PIN")
+	case c.optionalLogin && !c.NoLogin:
+		return c.checkOptionalLogin(flags)
 	case c.NoLogin, c.userType() != pkcs11.CKU_USER: // the PIN flags describe only CKU_USER
 		return nil
 	default:
 		return checkLoginFlags(op, flags)
+	}
+}
+
+// checkOptionalLogin fails unless a login is free of risk.
+func (c *Config) checkOptionalLogin(flags uint) error {
+	const fewAttemptsLeft = pkcs11.CKF_USER_PIN_COUNT_LOW | pkcs11.CKF_USER_PIN_FINAL_TRY | pkcs11.CKF_USER_PIN_LOCKED
+
+	switch {
+	case flags&fewAttemptsLeft != 0:
+		return untestedError("no login was attempted, because the HSM reports a failed PIN attempt")
+	case flags&pkcs11.CKF_PROTECTED_AUTHENTICATION_PATH != 0:
+		return untestedError("no login was attempted, because the HSM uses a protected authentication path")
+	case c.userType() != pkcs11.CKU_USER:
+		return untestedError("no login was attempted, because the HSM does not report failed PIN attempts for this user type")
+	case !c.pinState().lastAccepted:
+		return untestedError("no login was attempted, because the HSM did not verify the PIN at the last login")
+	default:
+		return nil
 	}
 }
 

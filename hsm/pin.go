@@ -50,6 +50,7 @@ func (c *Config) pinDigest() [32]byte {
 type pinState struct {
 	rejected      bool
 	accepted      bool // at least one login succeeded
+	lastAccepted  bool // the last login succeeded
 	indeterminate bool // the helper process exited during the last login
 	// trial is held during a login while accepted is false. Key stores that share a token connect concurrently, and
 	// must not each try a wrong PIN.
@@ -118,6 +119,7 @@ func (c *Config) tryPIN(op string, countLow uint, login func() error) error {
 	err := login()
 	after := c.updatePINState(func(s *pinState) {
 		s.indeterminate = helperLost(err)
+		s.lastAccepted = err == nil
 		s.accepted = s.accepted || err == nil
 		s.rejected = s.rejected || classOf(err) == classPIN
 	})

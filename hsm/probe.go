@@ -65,6 +65,10 @@ func (p Prober) Run(ctx context.Context, c Config) (Report, error) {
 	return report, x.aborted
 }
 
+func (p Prober) wants(feature string) bool {
+	return p.Features == nil || slices.Contains(p.Features, feature)
+}
+
 // probeRun is the state of Prober.Run.
 type probeRun struct {
 	Prober
@@ -76,6 +80,8 @@ type probeRun struct {
 	noShares error
 	// recovers means that the HSM took the shares back.
 	recovers bool
+	// crossChecked is the result of the cross-check, if it returned no error.
+	crossChecked CrossCheck
 	// aborted is why no further procedure may run.
 	aborted error
 }
@@ -101,25 +107,38 @@ func (x *probeRun) run(ctx context.Context) {
 	} else {
 		r.Verdict.Why = decisive.Detail
 	}
+
+	if x.wants(FeatureCrossCheck) && r.Verdict.Keys != "" {
+		x.crossCheck(ctx, existing == nil && x.holds(x.cfg.NodeLabel))
+	}
 }
 
 var errNoCluster = errors.New("the HSM holds no cluster's keys")
 
-// loadExistingKeys loads the real keys as a starting node would or, if there is no node key, as a joining node would.
-func (x *probeRun) loadExistingKeys(ctx context.Context) error {
-	holds := func(label string) bool { return !slices.Contains(x.report.Objects, ObjectCount{label, 0}) }
-	// A master key from the vendor utility is there before setup.
-	if !holds(LabelMaster) || !holds(x.cfg.NodeLabel) && !x.profile.CanGenerate(LabelMaster) {
-		return errNoCluster
-	}
+// holds reports whether the HSM had an object with one of the appliance's labels before the probe.
+func (x *probeRun) holds(label string) bool {
+	return !slices.Contains(x.report.Objects, ObjectCount{label, 0})
+}
+
+// openExisting opens the HSM outside any sandbox.
+func (x *probeRun) openExisting(ctx context.Context) (*Token, error) {
 	c := x.cfg
 	c.Profile = x.profile
 	c.ExpectedGenerations = func() ([]uint32, bool) { return nil, true } // a scan takes long in a large partition
-	t, err := Open(ctx, c)
+	return Open(ctx, c)
+}
+
+// loadExistingKeys loads the real keys as a starting node would or, if there is no node key, as a joining node would.
+func (x *probeRun) loadExistingKeys(ctx context.Context) error {
+	// A master key from the vendor utility is there before setup.
+	if !x.holds(LabelMaster) || !x.holds(x.cfg.NodeLabel) && !x.profile.CanGenerate(LabelMaster) {
+		return errNoCluster
+	}
+	t, err := x.openExisting(ctx)
 	if err != nil {
 		return err
 	}
-	if holds(c.NodeLabel) {
+	if x.holds(x.cfg.NodeLabel) {
 		err = t.Load(ctx)
 	} else {
 		err = t.do(ctx, "hsm.Probe", func(s *session) error {
@@ -134,7 +153,7 @@ func (x *probeRun) loadExistingKeys(ctx context.Context) error {
 // the final profile. It stops if setup fails.
 func (x *probeRun) testAll(ctx context.Context) (results []Capability) {
 	list := slices.DeleteFunc(procedures(), func(p procedure) bool {
-		return p.feature != FeatureSetup && x.Features != nil && !slices.Contains(x.Features, p.feature)
+		return p.feature != FeatureSetup && !x.wants(p.feature)
 	})
 	searched := map[string]bool{}
 	for i := 0; i < len(list) && x.aborted == nil; i++ {

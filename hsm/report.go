@@ -42,6 +42,8 @@ type Report struct {
 	Verdict Verdict
 	// Capabilities has an entry for each feature that was probed, with its result under Verdict.Profile.
 	Capabilities []Capability
+	// CrossCheck describes what crypto11 found. It is set only if FeatureCrossCheck was probed, which needs working keys.
+	CrossCheck string
 
 	profile *Profile
 	listed  []uint // the mechanism list
@@ -250,6 +252,9 @@ func (r *Report) writeVerdict(b *strings.Builder) {
 	}
 	for _, f := range r.Refused {
 		say("rejected: %s: %s; changed %s", f.Feature, f.Failure, f.Setting)
+	}
+	if r.CrossCheck != "" {
+		say("cross-check: %s", r.CrossCheck)
 	}
 	v := &r.Verdict
 	switch {

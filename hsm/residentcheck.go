@@ -12,7 +12,7 @@ import (
 	"cryptoserve/hsm/internal/p11"
 )
 
-// checkInput is the input from which the check values of resident keys are computed.
+// checkInput is the input from which the check values of master keys and resident keys are computed.
 const checkInput = "cryptoserve/kcv"
 
 // checkValue returns the value that identifies the resident key h. It is stored in the key's reference.

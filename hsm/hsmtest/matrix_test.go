@@ -65,6 +65,7 @@ func (row matrixRow) check(t *testing.T, c hsm.Config, officerPIN string) hsm.Re
 			t.Logf("%s: %s: %s", c.Feature, c.Result, c.Detail)
 		}
 	}
+	t.Logf("cross-check: %s", report.CrossCheck)
 	logVerdict(t, row.name, report)
 	if report.Verdict.Keys == "" || len(report.Refused) > 0 {
 		t.Fatalf("the built-in profile does not fit: %s %v", report.Verdict.Why, report.Refused)

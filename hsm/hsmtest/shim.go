@@ -115,6 +115,9 @@ func GeneratesNonces() Rule { return "g" }
 // AppendsNonces makes AES-GCM output 16 bytes longer, like a module that appends its own nonce.
 func AppendsNonces() Rule { return "x" }
 
+// CorruptsMultipartMACs changes the output of C_SignFinal, which only crypto11 calls.
+func CorruptsMultipartMACs() Rule { return "z" }
+
 // Offers hides every mechanism that no Offers rule lists. It takes the numbers of the underlying module.
 func Offers(mechanisms ...uint) Rule {
 	lines := make([]string, len(mechanisms))

@@ -12,6 +12,7 @@
 //	r answer                             read-only sessions
 //	g                                    the module makes the nonces of AES-GCM
 //	x                                    C_Encrypt appends 16 bytes to its output
+//	z                                    C_SignFinal returns a wrong value
 //	e ours                               a mechanism that exists; with this rule, all others are hidden
 //	k                                    attribute rules do not apply to C_DeriveKey
 //	o FILE answer turn                   the call with this number, of whatever function, gets an answer unless FILE exists, and makes it
@@ -269,6 +270,7 @@ static CK_RV call(word f, word *x) {
 	if (result == CKR_OK) result = real[f](x[0], x[1], x[2], x[3], x[4], x[5], x[6], x[7]);
 	if (result == CKR_OK && f == N_C_GenerateKey) origins[*(word *)x[4] % sizeof origins] = f;
 	if (result == CKR_OK && (f == N_C_GenerateKeyPair || f == N_C_UnwrapKey)) origins[*(word *)x[7] % sizeof origins] = f;
+	EACH(r, 'z') if (result == CKR_OK && f == N_C_SignFinal && x[1]) *(unsigned char *)x[1] ^= 1;
 	EACH(r, 'x') if (result == CKR_OK && f == N_C_Encrypt) { // the caller has left room for them
 		if (x[3]) memset((char *)x[3] + *(word *)x[4], 1, 16);
 		*(word *)x[4] += 16;

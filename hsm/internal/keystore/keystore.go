@@ -1,5 +1,6 @@
-// Package keystore finds key pairs that other applications created in a PKCS#11 token. It runs in a store's helper
-// process, and is the only package that imports crypto11. It never creates, changes or deletes an object.
+// Package keystore finds key pairs that other applications created in a PKCS#11 token, and examines the master key for
+// the cross-check. It runs in a store's helper process, and is the only package that imports crypto11. It never creates,
+// changes or deletes an object.
 package keystore
 
 import (

@@ -213,7 +213,7 @@ func (s *server) dispatch(r *request, a *reply) (err error) {
 		a.data, err = m.Decrypt(r.session, r.mechanism, r.object, r.data)
 	case callGenerateRandom:
 		a.data, err = m.GenerateRandom(r.session, int(r.number)) // #nosec G115 -- a length from the peer process
-	case callOpenStore, callStoreFind:
+	case callOpenStore, callStoreFind, callStoreExamine:
 		err = s.dispatchStore(r, a)
 	case callEnd: // rejected by parseRequest
 	}

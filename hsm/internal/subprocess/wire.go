@@ -185,8 +185,9 @@ const (
 	callGenerateRandom
 	callSetPIN
 	callDecapsulateKey
-	callOpenStore // this call and the next use package keystore
+	callOpenStore // this call and the next two use package keystore
 	callStoreFind
+	callStoreExamine
 	callEnd // marks the end of the valid values
 )
 
