@@ -111,7 +111,7 @@ func disabledCopy(u *entity.User) *entity.User {
 // keepOfUser keeps what logins change: the hash of an unchanged password, the provider's verdict, and the replay
 // protection of passkeys.
 func keepOfUser(next, current *entity.User) {
-	if next.Rekeyed == current.Rekeyed && !next.Rekeyed.IsZero() {
+	if hasSamePassword(next, current) {
 		next.Password = current.Password
 	}
 
@@ -124,6 +124,13 @@ func keepOfUser(next, current *entity.User) {
 			next.Passkeys[i] = *used
 		}
 	}
+}
+
+// hasSamePassword reports whether two versions of a user are known to have one password, though perhaps not one hash. A
+// first password has no stamp, but neither has a change before protocol version 5, when users had no stamps either.
+func hasSamePassword(a, b *entity.User) bool {
+	changesAreStamped := !a.Stamps.Born.IsZero() && !b.Stamps.Born.IsZero()
+	return a.Rekeyed == b.Rekeyed && (!a.Rekeyed.IsZero() || changesAreStamped)
 }
 
 func takeUser(p *planner, current, next, backup *entity.User) bool {
@@ -169,7 +176,7 @@ func mergeUser(p *planner, current, backup *entity.User, o order) {
 			next.CopyPassword(backup)
 			next.Rekeyed = backup.Rekeyed
 			next.OwnSince = backup.OwnSince
-		case rekeyed != diverged || current.Password == backup.Password:
+		case rekeyed != diverged || current.Password == backup.Password || hasSamePassword(current, backup):
 		case backup.Password == "" && !backup.Rekeyed.IsZero(): // the current one may have been set with the revoked one
 			next.RemovePassword()
 			next.Rekeyed = p.now
