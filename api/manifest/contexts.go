@@ -264,7 +264,7 @@ func (p *planner) contextRecord(c Context) *entity.Context {
 	case layers != nil:
 		record.Algorithm = classify.Resolve(layers).Algorithm
 	case policy.RequireQuantumSafe:
-		record.Algorithm = algs.X25519MLKEM768AES256GCM
+		record.Algorithm = algs.P256MLKEM768AES256GCM
 	default:
 		record.Algorithm = algs.AES256GCM
 	}

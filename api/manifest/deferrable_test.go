@@ -92,7 +92,7 @@ func TestBuiltInContextChangesItsAlgorithmOnlyIfNamed(t *testing.T) {
 		_, err := fresh.Engine.Contexts.CreateContext(t.Context(), fresh.Engine.Admission.ApplianceCall("test", enginetest.TenantID), spec)
 		fresh.Check(err)
 
-		spec.Algorithm = ""
+		spec.Algorithm = "X25519MLKEM768+AES-256-GCM"
 		_, err = upgraded.Engine.Contexts.CreateContext(t.Context(), upgraded.Engine.Admission.ApplianceCall("test", enginetest.TenantID), spec)
 		upgraded.Check(err)
 	}

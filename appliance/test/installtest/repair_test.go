@@ -161,7 +161,7 @@ func (s *site) enableFIPS() {
 			s.follow(nil, page, command, "CONTEXT", fix[1], placeholder, fix[2])
 		}
 	}
-	s.alice("cryptoserve context create archive --require-quantum-safe\n" +
+	s.alice("cryptoserve context create archive --algorithm X25519MLKEM768+AES-256-GCM\n" +
 		"cryptoserve app create clinic --grant archive --out-dir .\n" +
 		"echo record | cryptoserve encrypt" + asClinic + "-o record.enc")
 	s.follow(nil, page, "inventory")

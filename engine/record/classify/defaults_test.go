@@ -58,19 +58,19 @@ func TestDefaultsMatchUpstream(t *testing.T) {
 		tags               string
 		here               algs.Name // instead of algorithm, when not empty
 	}
-	const mlkem, xwing = algs.AES256GCMMLKEM768, algs.X25519MLKEM768AES256GCM
+	const mlkem, hybrid = algs.AES256GCMMLKEM768, algs.P256MLKEM768AES256GCM
 	const hkdf256, hkdf384 = algs.HKDFSHA256, algs.HKDFSHA384
 	table := map[string]original{
-		"user-pii":           {mlkem, 256, 30, true, AuditFull, algs.MLDSA87, algs.SHA384, hkdf384, "GDPR,CCPA", xwing},
+		"user-pii":           {mlkem, 256, 30, true, AuditFull, algs.MLDSA87, algs.SHA384, hkdf384, "GDPR,CCPA", hybrid},
 		"payment-data":       {algs.AES256GCM, 256, 30, false, AuditFull, algs.ECDSAP384, algs.SHA384, hkdf384, "PCI-DSS", ""},
 		"session-tokens":     {algs.AES128GCM, 128, 180, false, AuditStandard, algs.ECDSAP256, algs.SHA256, hkdf256, "OWASP", ""},
-		"health-records":     {mlkem, 256, 30, true, AuditFull, algs.MLDSA87, algs.SHA384, hkdf384, "HIPAA", xwing},
+		"health-records":     {mlkem, 256, 30, true, AuditFull, algs.MLDSA87, algs.SHA384, hkdf384, "HIPAA", hybrid},
 		"general":            {algs.AES128GCM, 128, 180, false, AuditStandard, algs.ECDSAP256, algs.SHA256, hkdf256, "", ""},
 		"internal-logs":      {algs.AES128GCM, 128, 180, false, AuditStandard, algs.ECDSAP256, algs.SHA256, hkdf256, "SOC2", ""},
 		"api-secrets":        {algs.ChaCha20Poly1305, 256, 30, false, AuditFull, algs.ECDSAP384, algs.SHA384, hkdf384, "SOC2,OWASP", algs.AES256GCM},
-		"business-documents": {mlkem, 256, 90, true, AuditDetailed, algs.MLDSA65, algs.SHA256, hkdf256, "SOX,SOC2", xwing},
-		"backup-data":        {mlkem, 256, 90, true, AuditDetailed, algs.MLDSA65, algs.SHA256, hkdf256, "GDPR,HIPAA,PCI-DSS,SOC2", xwing},
-		"quantum-ready":      {mlkem, 256, 30, true, AuditFull, algs.MLDSA87, algs.SHA384, hkdf384, "SOX,NIST", xwing},
+		"business-documents": {mlkem, 256, 90, true, AuditDetailed, algs.MLDSA65, algs.SHA256, hkdf256, "SOX,SOC2", hybrid},
+		"backup-data":        {mlkem, 256, 90, true, AuditDetailed, algs.MLDSA65, algs.SHA256, hkdf256, "GDPR,HIPAA,PCI-DSS,SOC2", hybrid},
+		"quantum-ready":      {mlkem, 256, 30, true, AuditFull, algs.MLDSA87, algs.SHA384, hkdf384, "SOX,NIST", hybrid},
 	}
 	seen := map[string]bool{}
 	for _, def := range Defaults() {

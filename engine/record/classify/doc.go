@@ -13,12 +13,12 @@
 //	rotation   30, 90, 180, 365 days from critical to low; at most 90 under PCI-DSS and HIPAA
 //	audit      full, detailed, standard, minimal from critical to low
 //	hardware   preferred for high frequency, latency below 10 ms or more than 1000 operations/s
-//	algorithm  quantum: X25519MLKEM768+AES-256-GCM, or AES-256-GCM for streams
+//	algorithm  quantum: P256MLKEM768+AES-256-GCM, or AES-256-GCM for streams
 //	           in_use: AES-256-GCM-SIV; in_transit, streaming: AES-256-GCM; at_rest: AES-256-GCM or AES-128-GCM
 //	suite      critical: ECDSA-P384 or ML-DSA-87, with SHA-384, HKDF-SHA384, HMAC-SHA384
 //	           high: ECDSA-P256 or ML-DSA-65; others: ECDSA-P256 or ML-DSA-44; with SHA-256, HKDF-SHA256, HMAC-SHA256
 //
-// The bits refer to the cipher's key length. Package algs rates the KEM in X25519MLKEM768+AES-256-GCM at 192 bits and
+// The bits refer to the cipher's key length. Package algs rates the KEM in P256MLKEM768+AES-256-GCM at 192 bits and
 // ECDSA-P256 at 128; the rationale notes such shortfalls.
 //
 // Category, subcategory, PII, notification, examples, attack vectors, cross-border transfer and batching are

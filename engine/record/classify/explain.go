@@ -35,7 +35,7 @@ func summary(l *Layers, d *Derived) string {
 
 // Reasons for not recommending an algorithm. They do not depend on which algorithm is recommended instead.
 const (
-	reasonNoQuantumNeed = "quantum resistance is not required, and this algorithm would add 1120 bytes to each message"
+	reasonNoQuantumNeed = "quantum resistance is not required, and this algorithm would add 1153 bytes to each message"
 	reasonNoSIVNeed     = "needs two passes over each message to tolerate nonce reuse, which only the in_use " +
 		"usage requires"
 	reasonNotApproved = "not FIPS-approved, and slower on CPUs with AES instructions"
@@ -48,21 +48,21 @@ func alternatives(l *Layers, d *Derived) []Alternative {
 		return []Alternative{
 			{algs.AES256GCM, fmt.Sprintf("%d bits are sufficient; choose this algorithm if the sensitivity may increase", d.MinimumSecurityBits)},
 			{algs.AES256GCMSIV, reasonNoSIVNeed},
-			{algs.X25519MLKEM768AES256GCM, reasonNoQuantumNeed},
+			{algs.P256MLKEM768AES256GCM, reasonNoQuantumNeed},
 		}
 	case algs.AES256GCMSIV:
 		return []Alternative{
 			{algs.AES256GCM, "reusing a nonce under the same key would reveal the authentication key"},
 			{algs.AES256CCM, "as vulnerable to nonce reuse as GCM, and limited to 64 KiB per message"},
-			{algs.X25519MLKEM768AES256GCM, reasonNoQuantumNeed},
+			{algs.P256MLKEM768AES256GCM, reasonNoQuantumNeed},
 		}
-	case algs.X25519MLKEM768AES256GCM:
+	case algs.P256MLKEM768AES256GCM:
 		return []Alternative{
 			{algs.AES256GCM, "quantum-resistant, but the same key encrypts and decrypts, whereas the hybrid " +
 				"encrypts with a public key"},
 			{algs.AES256GCMMLKEM1024, "256-bit strength, but relies on ML-KEM alone, whereas the hybrid stays " +
-				"secure unless X25519 is also broken"},
-			{algs.P256MLKEM768AES256GCM, "equally strong; replaces the recommended algorithm in FIPS mode"},
+				"secure unless P-256 is also broken"},
+			{algs.X25519MLKEM768AES256GCM, "equally strong, but not FIPS-approved"},
 		}
 	default:
 		return []Alternative{aes128Alternative(l, d), hybridAlternative(l, d), {algs.ChaCha20Poly1305, reasonNotApproved}}
@@ -88,7 +88,7 @@ func hybridAlternative(l *Layers, d *Derived) Alternative {
 	if d.QuantumResistant && l.usage() == Streaming {
 		why = "streaming requires a context with a derived key; use a second context for data that is not streamed"
 	}
-	return Alternative{algs.X25519MLKEM768AES256GCM, why}
+	return Alternative{algs.P256MLKEM768AES256GCM, why}
 }
 
 // describeAdversary returns the noun phrase for an adversary.

@@ -242,9 +242,9 @@ func (r *resolver) algorithm() {
 		r.addFactor(field, input+" with quantum resistance", "%s, the algorithm used for streaming; "+
 			"a 256-bit derived key is quantum-resistant, but the same key encrypts and decrypts", r.out.Algorithm)
 	case r.out.QuantumResistant:
-		r.out.Algorithm = algs.X25519MLKEM768AES256GCM
+		r.out.Algorithm = algs.P256MLKEM768AES256GCM
 		r.addFactor(field, input+" with quantum resistance", "%s, which encrypts each message under its own key "+
-			"and stays secure unless both X25519 and ML-KEM-768 are broken; AES-256-GCM is quantum-safe too, and the better "+
+			"and stays secure unless both P-256 and ML-KEM-768 are broken; AES-256-GCM is quantum-safe too, and the better "+
 			"choice for short values such as database columns, because the hybrid only adds encryption with a public key, "+
 			"at about 1.2 KB per message", r.out.Algorithm)
 	case usage == InUse:

@@ -32,7 +32,7 @@ func TestResolve(t *testing.T) {
 	access := func(a AccessPatterns) func(*Layers) { return func(l *Layers) { l.AccessPatterns = a } }
 	const (
 		critical, high, medium, low = SensitivityCritical, SensitivityHigh, SensitivityMedium, SensitivityLow
-		aes128, aes256, siv, xwing  = algs.AES128GCM, algs.AES256GCM, algs.AES256GCMSIV, algs.X25519MLKEM768AES256GCM
+		aes128, aes256, siv, hybrid = algs.AES128GCM, algs.AES256GCM, algs.AES256GCMSIV, algs.P256MLKEM768AES256GCM
 	)
 	tests := []struct {
 		name   string
@@ -47,18 +47,18 @@ func TestResolve(t *testing.T) {
 
 		{"nation state", of(low, lifetime(0, NationState)), want{256, 365, false, false, aes256, AuditMinimal}},
 		{"nation state, 5 years", of(low, lifetime(1825, NationState)), want{256, 365, false, false, aes256, AuditMinimal}},
-		{"nation state, longer", of(low, lifetime(1826, NationState)), want{256, 365, true, false, xwing, AuditMinimal}},
+		{"nation state, longer", of(low, lifetime(1826, NationState)), want{256, 365, true, false, hybrid, AuditMinimal}},
 		{"10 years", of(medium, lifetime(3650)), want{128, 180, false, false, aes128, AuditStandard}},
-		{"longer", of(medium, lifetime(3651)), want{256, 180, true, false, xwing, AuditStandard}},
-		{"quantum adversary", of(medium, lifetime(1, QuantumComputer)), want{256, 180, true, false, xwing, AuditStandard}},
+		{"longer", of(medium, lifetime(3651)), want{256, 180, true, false, hybrid, AuditStandard}},
+		{"quantum adversary", of(medium, lifetime(1, QuantumComputer)), want{256, 180, true, false, hybrid, AuditStandard}},
 		{"others", of(medium, lifetime(3650, OpportunisticAttacker, OrganizedCrime, InsiderThreat)),
 			want{128, 180, false, false, aes128, AuditStandard}},
 
 		{"in transit", of(low, use(InTransit)), want{128, 365, false, false, aes256, AuditMinimal}},
 		{"in use", of(low, use(InUse)), want{128, 365, false, false, siv, AuditMinimal}},
 		{"streaming", of(low, use(Streaming)), want{128, 365, false, false, aes256, AuditMinimal}},
-		{"quantum, in transit", of(high, both(use(InTransit), lifetime(4000))), want{256, 90, true, false, xwing, AuditDetailed}},
-		{"quantum, in use", of(high, both(use(InUse), lifetime(4000))), want{256, 90, true, false, xwing, AuditDetailed}},
+		{"quantum, in transit", of(high, both(use(InTransit), lifetime(4000))), want{256, 90, true, false, hybrid, AuditDetailed}},
+		{"quantum, in use", of(high, both(use(InUse), lifetime(4000))), want{256, 90, true, false, hybrid, AuditDetailed}},
 		{"quantum, streaming", of(high, both(use(Streaming), lifetime(4000))),
 			want{256, 90, true, false, aes256, AuditDetailed}},
 
@@ -133,8 +133,7 @@ func TestRationaleNamesInputAndConsequence(t *testing.T) {
 		{"hybrid", func(l *Layers) { l.ThreatModel = quantum }, []string{
 			"Adversary quantum_computer: requires quantum resistance.",
 			"Quantum resistance: raises the minimum to 256 bits",
-			"Strength of X25519MLKEM768+AES-256-GCM: 256 bits in the cipher and 192 in the key encapsulation",
-			"X25519MLKEM768+AES-256-GCM is not FIPS-approved: FIPS mode uses P256MLKEM768+AES-256-GCM",
+			"Strength of P256MLKEM768+AES-256-GCM: 256 bits in the cipher and 192 in the key encapsulation",
 			"should use ML-DSA-44 (128 bits)",
 		}},
 		{"adversaries", func(l *Layers) { l.ThreatModel.Adversaries = slices.Clone(adversaries) }, []string{

@@ -34,10 +34,6 @@ func TestLayersSelectAlgorithm(t *testing.T) {
 	days := func(n uint16) *uint16 { return &n }
 	for _, mode := range []algs.Mode{algs.Disabled, algs.Enabled} {
 		w := testbed.New(t, func(c *engine.Config) { c.FIPS = mode })
-		hybrid := algs.X25519MLKEM768AES256GCM
-		if mode == algs.Enabled {
-			hybrid = algs.P256MLKEM768AES256GCM
-		}
 		for name, c := range map[string]struct {
 			spec      contexts.ContextSpec
 			algorithm algs.Name
@@ -47,7 +43,7 @@ func TestLayersSelectAlgorithm(t *testing.T) {
 			advice    int
 		}{
 			"classical":        {contexts.ContextSpec{Layers: layersOf("payment-data")}, algs.AES256GCM, 30, 256, false, 0},
-			"hybrid":           {contexts.ContextSpec{Layers: layersOf("user-pii")}, hybrid, 30, 0, true, 0}, // its KEM has 192-bit strength
+			"hybrid":           {contexts.ContextSpec{Layers: layersOf("user-pii")}, algs.P256MLKEM768AES256GCM, 30, 0, true, 0}, // its KEM has 192-bit strength
 			"weaker":           {contexts.ContextSpec{Layers: layersOf("general")}, algs.AES128GCM, 180, 128, false, 0},
 			"explicit":         {contexts.ContextSpec{Layers: layersOf("user-pii"), Algorithm: algs.AES256GCM, RotationDays: days(0)}, algs.AES256GCM, 0, 256, true, 0},
 			"explicit, weaker": {contexts.ContextSpec{Layers: layersOf("user-pii"), Algorithm: algs.AES128GCM, RotationDays: days(7)}, algs.AES128GCM, 7, 0, false, 2},

@@ -28,10 +28,6 @@ func DefaultContexts() []ContextSpec {
 			// The recommended hybrid algorithm adds over 1 KB to each of these short values. The minimum lets an
 			// administrator switch to it without editing the algorithm policy.
 			spec.Algorithm, spec.MinimumBits = algs.AES256GCM, hybridBits
-		case "health-records", "business-documents", "backup-data", "quantum-ready":
-			// Outside FIPS mode, the classification selects a hybrid that is equally strong but not approved. Its data
-			// would have to be re-encrypted before that mode could be enabled.
-			spec.Algorithm = algs.P256MLKEM768AES256GCM
 		}
 		list = append(list, spec)
 	}

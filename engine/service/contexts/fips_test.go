@@ -28,7 +28,7 @@ func TestContextShowsWhatFIPSModeBlocks(t *testing.T) {
 	const unapproved, approved = algs.X25519MLKEM768AES256GCM, algs.P256MLKEM768AES256GCM
 	w := testbed.New(t)
 	layers := layersOf("health-records")
-	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "records", Layers: layers})
+	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "records", Algorithm: unapproved, Layers: layers})
 	strict, err := engine.New(engine.Config{HSM: w.HSM, Store: w.Store, AuditLog: w.Audit, FIPS: algs.Enabled})
 	w.Check(err)
 	defer strict.Close()
@@ -42,7 +42,7 @@ func TestContextShowsWhatFIPSModeBlocks(t *testing.T) {
 				got.Blocked, got.Recommended, got.Warnings, blocked, recommended, warnings)
 		}
 	}
-	expect(w.Engine, false, unapproved, 0)
+	expect(w.Engine, false, approved, 0)
 	expect(strict, true, approved, 0)
 
 	change := contexts.ContextChange{ContextSpec: contexts.ContextSpec{Algorithm: approved, Layers: layers}}

@@ -110,7 +110,7 @@ func (s *Service) applyContextSpec(record *entity.Context, spec *ContextSpec) er
 	case resolved != nil:
 		record.Algorithm = s.fips.Policy.Choose(resolved.Algorithm)
 	case spec.QuantumSafe:
-		record.Algorithm = s.fips.Policy.Choose(algs.X25519MLKEM768AES256GCM)
+		record.Algorithm = algs.P256MLKEM768AES256GCM
 	default:
 		record.Algorithm = algs.AES256GCM
 	}
