@@ -174,7 +174,7 @@ func (b backupState) Rebuild(ctx context.Context, at int64) error {
 // unattendedNode returns what a plan may use of a node that serves the API at the given address.
 func (n *node) unattendedNode(address string) *unattended.Node {
 	return &unattended.Node{
-		Dir: n.cfg.Dir(), FIPS: n.cfg.FIPS, Joined: n.identity.Joined, TenantName: initialTenant,
+		Dir: n.cfg.Dir(), Joined: n.identity.Joined, TenantName: initialTenant,
 		Address: address, KMIPAddress: n.kmipAddress(), ServiceURL: n.config().ServiceURL(), CA: n.pki.OwnCAsPEM(),
 		Engine: n.engine, View: clusterAdapter{n.cluster}.View, Issuer: n.issuer, Verifier: n.verifier,
 		SetPassword: n.setPassword, Log: n.log, AliasToken: n.authn.setAlias,

@@ -15,12 +15,11 @@ import (
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/auth"
 	"cryptoserve/appliance/internal/unattended"
-	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/applications"
+	"cryptoserve/engine/service/users"
 	"cryptoserve/engine/sys/atomicfile"
 	"cryptoserve/engine/usecase"
 )
@@ -145,12 +144,8 @@ func ensurePassword(ctx context.Context, n *unattended.Node, owner *entity.User)
 	if n.Joined || owner.HasCredential() {
 		return nil
 	}
-	mode, err := n.FIPS.EffectiveMode()
-	if err != nil {
-		return err
-	}
 	plain := server.Readable()
-	hash, err := password.Hash(ctx, mode.Choose(algs.Argon2id), []byte(plain), nil)
+	hash, err := users.HashPassword(ctx, []byte(plain))
 	if err != nil {
 		return err
 	}

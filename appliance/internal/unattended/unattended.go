@@ -43,7 +43,6 @@ type Plan struct {
 // Node is the part of a serving node that Plan.Ready may use.
 type Node struct {
 	Dir         datadir.Dir
-	FIPS        config.FIPSConfig
 	Joined      bool   // another node created the cluster
 	TenantName  string // of the initial tenant
 	Address     string // of the API listener

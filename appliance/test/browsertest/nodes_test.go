@@ -36,7 +36,7 @@ func (a *administration) checkFIPS() {
 	b := a.owner
 	b.openProcedure("FIPS check")
 	b.choose("Run check")
-	b.requireText("Not ready for FIPS mode.") // the passwords are hashed with Argon2id
+	b.requireText("Nothing that was checked would stop working.")
 	a.inspect(b, "fips")
 }
 

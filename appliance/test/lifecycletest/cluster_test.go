@@ -94,7 +94,7 @@ audit: {segment_bytes: 4194304}
 keys: {destroy_minimum: 0s}
 vault: {enabled: true}
 kmip: {listen: %q}
-fips: {mode: preferred} # logins use PBKDF2, which is much cheaper than Argon2id
+fips: {mode: preferred}
 backup: {targets: [{name: share, directory: %q}]}
 hsm:
   module: %q

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/record/classify"
 	"cryptoserve/tools/dev/testenv"
 )
 
@@ -48,6 +49,47 @@ func TestSetupEnablesFIPS(t *testing.T) {
 	}
 }
 
+// TestFIPSModeIsOneSwitch sets a node up with the default answers, and restarts it with nothing but FIPS_MODE=enabled.
+func TestFIPSModeIsOneSwitch(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Sequential(t)
+	f := newFreshHost(t)
+	d, _ := f.serve("unprovisioned")
+	record := f.init()
+	owner := f.signIn(d, &record)
+
+	hybrid := wire.CreateContextRequest{Name: "hybrid", AlgorithmPolicy: &wire.AlgorithmPolicy{RequireQuantumSafe: true}}
+	postCreated[map[string]any](owner, "/api/v1/contexts", hybrid)
+	names := []string{hybrid.Name}
+	for _, builtIn := range classify.Defaults() {
+		names = append(names, builtIn.Name)
+	}
+
+	issued, app := createApplication(owner, "all", names...)
+	ciphertexts := map[string][]byte{}
+	for _, name := range names {
+		ciphertexts[name] = app.encrypt(name, name).Ciphertext
+	}
+	d.stop()
+
+	t.Setenv("FIPS_MODE", "enabled")
+	d, _ = f.serve("ready")
+	f.requireSignIn(&record, 1) // has never logged in
+	owner = f.signIn(d, &record)
+	if status := requestOK[wire.FIPSResponse](owner, http.MethodGet, fipsPath, nil); status.Mode != "enabled" {
+		t.Fatalf("got mode %s, want enabled", status.Mode)
+	}
+
+	app = d.retrying(issued.AccessToken)
+	for name, ciphertext := range ciphertexts {
+		app.requireDecrypts(name, ciphertext, name)
+		app.requireDecrypts(name, app.encrypt(name, "new").Ciphertext, "new")
+	}
+	if out, code := f.run("", "fips", "check"); code != 0 {
+		t.Errorf("fips check: got exit code %d, want 0:\n%s", code, out)
+	}
+}
+
 // TestClusterSettingsSetUpInFIPSMode requires the node to restart before it generates keys. Otherwise it would reject
 // validated_only, as in TestSetupEnablesFIPS.
 func TestClusterSettingsSetUpInFIPSMode(t *testing.T) {
@@ -71,7 +113,6 @@ func TestValidatedOnlyUnderEnforcement(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Sequential(t)
 	dir := filepath.Join(t.TempDir(), "node")
-	t.Setenv("FIPS_MODE", "preferred") // the owner's password hash must be approved
 	d := dev(t, dir)
 	app, owner := d.as("app.token"), d.as("owner.token")
 	if status := requestOK[wire.FIPSResponse](app, http.MethodGet, fipsPath, nil); status.TLSRestricted || status.ValidatedModule {

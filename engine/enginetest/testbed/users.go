@@ -120,18 +120,32 @@ func (w *Fixture) SignIn(edit func(*users.Identity)) (users.SessionInfo, error) 
 
 const GoodPassword = "correct horse battery"
 
-// GoodPasswordHash is the result of password.Hash for GoodPassword, at the default cost. Computing it would delay every test
+// GoodPasswordHash is the result of users.HashPassword for GoodPassword. Computing it would delay every test
 // binary and each of its PKCS#11 helper processes.
-const GoodPasswordHash = "$argon2id$v=19$m=65536,t=3,p=4$gTtmgbFUW8ilGZalu0uj4w$sAQZWfdGIWPCPjETpFSUwBzPeoHRre4Jiyfpk8xfUBI" // #nosec G101 -- for tests
+const GoodPasswordHash = "$pbkdf2-sha256$i=600000$TeWjPocCsvJVUta0+YlAyw$KsOKAyraI0lWl6YHip3Utte3wF2rpBn8Cns2Z/Od1HE" // #nosec G101 -- for tests
+
+// FormerPasswordHash is a hash of GoodPassword as release 1.6.0 stored it.
+const FormerPasswordHash = "$argon2id$v=19$m=65536,t=3,p=4$gTtmgbFUW8ilGZalu0uj4w$sAQZWfdGIWPCPjETpFSUwBzPeoHRre4Jiyfpk8xfUBI" // #nosec G101 -- for tests
 
 // Account creates a user with GoodPassword, reusing the precomputed hash.
 func (w *Fixture) Account(tenant, name string, roles ...entity.Role) *entity.User {
+	w.T.Helper()
+	return w.accountWithHash(tenant, name, GoodPasswordHash, roles)
+}
+
+// FormerAccount is like Account, with FormerPasswordHash.
+func (w *Fixture) FormerAccount(tenant, name string, roles ...entity.Role) *entity.User {
+	w.T.Helper()
+	return w.accountWithHash(tenant, name, FormerPasswordHash, roles)
+}
+
+func (w *Fixture) accountWithHash(tenant, name, hash string, roles []entity.Role) *entity.User {
 	w.T.Helper()
 	var id [8]byte
 	rand.Read(id[:])
 	u := entity.User{
 		ID: fmt.Sprintf("user_%x", id), Tenant: tenant, Name: name, Roles: roles, Status: entity.Enabled,
-		CreatedAt: time.Now().UnixMilli(), Password: GoodPasswordHash,
+		CreatedAt: time.Now().UnixMilli(), Password: hash,
 	}
 	if _, err := w.Store.Node.Propose(w.T.Context(), command.CreateUser{User: u}); err != nil {
 		w.T.Fatal(err)

@@ -98,13 +98,13 @@ func needsTwoApprovals(p entity.DualControl, initiator, by *entity.User) bool {
 }
 
 // ApproverRequestID returns the ID of a change in the queue. It depends on the credentials of the users to add, so an
-// ID that an approver has verified stops working if one of the accounts changes hands. Password hashes have a secret
-// salt, so the ID does not help to guess a password.
+// ID that an approver has verified stops working if one of the accounts changes hands. A password is identified by its
+// latest change, because a login may replace its hash.
 func ApproverRequestID(view usecase.View, c *entity.ApproverChange) string {
 	text := []byte(c.String())
 	for _, id := range c.Add {
 		if u := view.User(id); u != nil {
-			text = fmt.Appendf(text, " %q", u.Password)
+			text = fmt.Appendf(text, " %v", u.Rekeyed)
 			for _, k := range u.Passkeys {
 				text = fmt.Appendf(text, " %x", k.ID)
 			}

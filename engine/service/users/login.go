@@ -7,8 +7,6 @@ import (
 
 	"cryptoserve/engine/access/quota"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/crypto/algs"
-	"cryptoserve/engine/crypto/kdf"
 	"cryptoserve/engine/crypto/password"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
@@ -124,72 +122,6 @@ func (s *Service) Login(ctx context.Context, c *usecase.Call, in *LoginRequest) 
 	return info, nil
 }
 
-// passwordCheck is the result of checkPassword. cause is empty if the password matches.
-type passwordCheck struct {
-	cause  fault.Cause
-	rehash bool
-}
-
-// checkPassword verifies a user's password. If the user does not exist or has no password hash that this node may
-// verify, checkPassword verifies a dummy hash instead, so that the call takes the same time.
-func (s *Service) checkPassword(ctx context.Context, u *entity.User, pass []byte) (passwordCheck, error) {
-	stored, cause := s.decoy, causeUser
-	switch {
-	case u == nil:
-	case u.Password == "":
-		cause = causeNoPassword
-	default:
-		stored, cause = u.Password, ""
-		if name, err := password.Identify(stored); err != nil || !s.fips.Allows(password.Row(name), algs.Process) {
-			stored, cause = s.decoy, causeAlgorithm
-			// The caller gets the error for a wrong password, so that it does not learn that the user exists.
-			s.log.Warn("password rejected because its hash is not allowed in this FIPS mode; have the user log in on a "+
-				"node in mode preferred, or reset the password", "user", u.ID, "tenant", u.Tenant, "algorithm", name)
-		}
-	}
-	var got password.Result
-	for i, form := range password.Forms(pass) {
-		var err error
-		got, err = s.verify(kdf.ForSignIn(ctx), stored, form)
-		switch {
-		case fault.Of(err) == fault.Malformed: // an invalid password cannot match any hash
-			got.Valid = false
-		case err != nil:
-			return passwordCheck{}, err
-		}
-		if got.Valid {
-			got.NeedsRehash = got.NeedsRehash || i > 0
-			break
-		}
-	}
-	if cause == "" && !got.Valid {
-		cause = causePassword
-	}
-	return passwordCheck{cause: cause, rehash: got.Valid &&
-		(got.NeedsRehash || s.fips.Choose(got.Algorithm) != got.Algorithm)}, nil
-}
-
-// rehash stores a new hash of the password with the current algorithm and cost. Errors are only logged, because the
-// next login retries.
-func (s *Service) rehash(ctx context.Context, u *entity.User, pass []byte) {
-	encoded, err := s.hashPassword(ctx, pass)
-	if err == nil {
-		_, err = s.store.Propose(ctx,
-			command.SetPassword{Tenant: u.Tenant, User: u.ID, Password: encoded, RehashOf: u.Password})
-	}
-	if err != nil {
-		s.log.Warn("failed to rehash password", "user", u.ID, "error", err)
-	}
-}
-
-func (s *Service) hashPassword(ctx context.Context, pass []byte) (string, error) {
-	if prepared, err := password.Prepare(pass); err == nil {
-		defer clear(prepared)
-		pass = prepared
-	}
-	return password.Hash(ctx, s.fips.Choose(algs.Argon2id), pass, nil)
-}
-
 // newPassword validates and hashes a new password. field is its name in the request.
 func (s *Service) newPassword(ctx context.Context, field string, pass []byte) (string, error) {
 	if len(pass) < PasswordMin || len(pass) > PasswordMax {
@@ -198,7 +130,7 @@ func (s *Service) newPassword(ctx context.Context, field string, pass []byte) (s
 	if _, err := password.Prepare(pass); err != nil {
 		return "", fault.BadField(field, "must not contain control characters or unassigned Unicode code points")
 	}
-	return s.hashPassword(ctx, pass)
+	return HashPassword(ctx, pass)
 }
 
 // setFirstPassword hashes the password of a new user, unless the user would be rejected.

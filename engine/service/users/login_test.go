@@ -324,7 +324,7 @@ func TestLoginInFIPSMode(t *testing.T) {
 	testenv.Sequential(t)
 	t.Parallel()
 	w := testbed.New(t, func(c *engine.Config) { c.FIPS = algs.Enabled })
-	w.Account(w.Tenant, "alice", entity.Owner)
+	w.FormerAccount(w.Tenant, "alice", entity.Owner)
 	if _, err := w.Login(testbed.CallFrom("192.0.2.1"), "first", "alice", testbed.GoodPassword); fault.Of(err) != fault.Unauthenticated || w.Audit.Last.Load().Cause != "algorithm" {
 		t.Errorf("with Argon2id: %v, %s", err, w.Audit.Last.Load().Cause)
 	}

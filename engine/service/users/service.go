@@ -37,7 +37,11 @@ type Service struct {
 	verify               VerifyPassword
 	// decoy is a dummy password hash. A login checks the password against it if the user is unknown or has no usable
 	// hash, so that the response time does not reveal those cases.
-	decoy       string
+	decoy string
+	// formerDecoy is the same for formerLoginHash; see paddingFor.
+	formerDecoy  string
+	formerHashes formerHashScan
+
 	directories atomic.Pointer[[]*DirectoryProvider]
 	providers   atomic.Pointer[Providers]
 	// missingSince maps a tenant and the issuer of its directory users to when this node, as the leader, first found no
@@ -55,7 +59,7 @@ func New(base *usecase.Base, d Deps, c Config) *Service {
 	s := &Service{
 		base: base, store: base.Store, log: base.Log, now: base.Now, fips: d.FIPS,
 		touches: limit.NewBuckets[[32]byte](maxPollers), devicePolls: limit.NewBuckets[[32]byte](maxPollers),
-		verify: c.VerifyPassword, decoy: password.Decoy(d.FIPS.Choose(algs.Argon2id)),
+		verify: c.VerifyPassword, decoy: password.Decoy(loginHash), formerDecoy: password.Decoy(formerLoginHash),
 	}
 
 	usecase.GuardLoss(base, s.deletionRisks)

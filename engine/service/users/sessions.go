@@ -86,8 +86,9 @@ func (s *Service) recheckSession(ctx context.Context, c *usecase.Call, before *e
 	view := s.store.View()
 	tenant := view.Tenant(before.Tenant)
 	info := SessionInfo{Record: view.Session(hash), User: tenant.User(before.ID), Tenant: tenant.Record()}
+	// Unlike the hash, Rekeyed stays the same if a concurrent login has rehashed the password.
 	if info.Record != nil && info.User != nil && info.Tenant != nil && info.Tenant.Status == entity.Enabled &&
-		info.User.Status == entity.Enabled && info.User.Revision == before.Revision && info.User.Password == before.Password {
+		info.User.Status == entity.Enabled && info.User.Revision == before.Revision && info.User.Rekeyed == before.Rekeyed {
 		info.Needs = s.base.NeedsPasskey(info.Tenant, info.User, info.Record)
 		return info, nil
 	}
