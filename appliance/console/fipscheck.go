@@ -11,16 +11,28 @@ import (
 // maxFIPSIssues limits the rows of a report, which can have 5000 issues.
 const maxFIPSIssues = 500
 
-var fipsVerdicts = map[string]alert{
-	"ready": {
-		Level: "good", Lines: []string{"Nothing that was checked would stop working."},
-		Next: "Set fips.mode to enabled. Restart one node, watch your clients, then restart the others.",
-	},
-	"blocked": {
-		Level: "bad", Lines: []string{"Not ready for FIPS mode."},
-		Next: "Set fips.mode to preferred and restart the nodes. Then apply the fixes and run the check again.",
-	},
-	"incomplete": {Level: "warn", Lines: []string{"The check found no problem, but could not be completed."}},
+// fipsVerdict summarizes a check's result, with the next step for a node in the given FIPS mode.
+func fipsVerdict(result, mode string) *alert {
+	enabled := mode == "enabled"
+	switch {
+	case result == "ready" && enabled:
+		return &alert{Level: "good", Lines: []string{"FIPS mode is enabled, and blocks nothing that was checked."}}
+	case result == "ready":
+		return &alert{
+			Level: "good", Lines: []string{"Nothing that was checked would stop working."},
+			Next: "Set fips.mode to enabled. Restart one node, watch your clients, then restart the others.",
+		}
+	case result == "blocked" && enabled:
+		return &alert{
+			Level: "bad", Lines: []string{"FIPS mode is enabled, but the check found problems."},
+			Next: "Apply the fixes and run the check again. To restore service first, set fips.mode to preferred and " +
+				"restart the nodes.",
+		}
+	case result == "blocked":
+		return &alert{Level: "bad", Lines: []string{"Not ready for FIPS mode."}, Next: "Apply the fixes and run the check again."}
+	default:
+		return &alert{Level: "warn", Lines: []string{"The check found no problem, but could not be completed."}}
+	}
 }
 
 // fipsCheckPage runs the check only on request, because every node then connects to its TLS servers.
@@ -47,6 +59,11 @@ func fipsCheckPage(v *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
+	status, err := v.api.FIPS(v.ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	if more := len(report.Issues) - maxFIPSIssues; more > 0 {
 		report.Issues, report.Omitted = report.Issues[:maxFIPSIssues], report.Omitted+more
 	}
@@ -59,7 +76,7 @@ func fipsCheckPage(v *request) (*page, error) {
 	for _, f := range procedure.FIPSFindings(&report, "this check") {
 		t.Rows = append(t.Rows, []cell{text(f.Kind), text(f.Problem), text(sentence(f.Fix))})
 	}
-	p.Alert = new(fipsVerdicts[report.Result])
+	p.Alert = fipsVerdict(report.Result, status.Mode)
 	if v.can(rbac.ReadClusterSettings) {
 		settings := []link{{Text: "Cluster settings", URL: pageURL("cluster-settings")}}
 		p.Alert.Buttons = slices.Concat(settings, v.procedureLinks("restart"))

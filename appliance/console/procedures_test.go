@@ -267,10 +267,27 @@ func TestLostWritesAdviceFollowsTheHoldNote(t *testing.T) {
 func TestFIPSCheckRunsOnRequest(t *testing.T) {
 	s := newProcedureSite(t)
 	s.responses["check"] = wire.FIPSCheck{Result: "blocked", Issues: []wire.FIPSIssue{{Name: "ann", Problem: "old hash"}}}
+	s.responses["fips"] = wire.FIPSResponse{Mode: "disabled"}
 	if strings.Contains(s.open("/console/procedures/fips", nil, "Run check"), "old hash") {
 		t.Error("opening the page ran the check")
 	}
 	s.open("/console/procedures/fips?since=week", nil, "ann: old hash")
+}
+
+func TestFIPSCheckAdviceFitsTheMode(t *testing.T) {
+	for _, c := range []struct{ mode, result, want, unwanted string }{
+		{"disabled", "ready", "Set fips.mode to enabled", "to preferred"},
+		{"preferred", "blocked", "Apply the fixes", "to preferred"},
+		{"enabled", "ready", "FIPS mode is enabled", "Set fips.mode to enabled"},
+		{"enabled", "blocked", "set fips.mode to preferred", "Not ready"},
+	} {
+		s := newProcedureSite(t)
+		s.responses["check"] = wire.FIPSCheck{Result: c.result}
+		s.responses["fips"] = wire.FIPSResponse{Mode: c.mode}
+		if strings.Contains(s.open("/console/procedures/fips?since=week", nil, c.want), c.unwanted) {
+			t.Errorf("%s in mode %s: the page contains %q", c.result, c.mode, c.unwanted)
+		}
+	}
 }
 
 func TestOperationsReturnOnlyToProcedures(t *testing.T) {

@@ -89,8 +89,7 @@ func (c *Checker) users() (list []Issue) {
 		if name, blocked := BlockedPassword(c.Policy, u); blocked {
 			list = append(list, Issue{
 				KindUser, u.Name, fmt.Sprintf("password login fails: the password hash is %s", name),
-				"have the user log in with the password on a node in mode preferred, or run 'cryptoserve user " +
-					"reset-password " + u.Name + "' on a node in mode preferred or enabled",
+				c.fixPassword(u),
 			})
 		}
 		for i := range u.Passkeys {
@@ -103,6 +102,24 @@ func (c *Checker) users() (list []Issue) {
 		}
 	}
 	return list
+}
+
+// fixPassword returns the fix for a password hash that is not approved. A login replaces the hash if the node may verify it.
+func (c *Checker) fixPassword(u *entity.User) string {
+	reset := "run 'cryptoserve user reset-password " + u.Name + "'"
+	if c.Current.Mode == algs.Enabled {
+		return reset + ", or have an operator set fips.mode to preferred and restart the nodes, and then have the user " +
+			"log in with the password (see runbooks/enable-fips.md)"
+	}
+	return "have the user log in with the password once, or " + reset
+}
+
+// fixPolicy returns the fix for a policy that denies a context's replacement algorithm, which mode preferred already uses.
+func (c *Checker) fixPolicy() string {
+	if c.Current.Mode == algs.Disabled {
+		return "change the policy before you change the context or leave mode disabled"
+	}
+	return "change the policy before you change the context"
 }
 
 func (c *Checker) key(k *Key, unreadable bool) []Issue {
@@ -170,7 +187,7 @@ func (c *Checker) context(k *Key, unreadable bool, used string) []Issue {
 		for _, name := range c.Objecting(record, instead) {
 			list = append(list, Issue{
 				KindPolicy, name, fmt.Sprintf("denies %s, which context %s must move to", instead.Name, k.Name),
-				"change the policy before you change the context or leave mode disabled",
+				c.fixPolicy(),
 			})
 		}
 	}

@@ -146,14 +146,15 @@ func TestFIPSCheckAdviceFitsTheMode(t *testing.T) {
 	move := contexts.ContextChange{ContextSpec: contexts.ContextSpec{Algorithm: algs.AES256GCM}}
 	w.Check(testbed.Second(w.Engine.Contexts.ChangeContext(t.Context(), w.Owner(), "moved", move)))
 	w.NewKey(algs.X25519, keys.Host)
+	w.FormerAccount(w.Tenant, "carol", entity.Viewer)
 
-	for _, mode := range []algs.Mode{algs.Preferred, algs.Enabled} {
+	for _, mode := range []algs.Mode{algs.Disabled, algs.Preferred, algs.Enabled} {
 		report, err := nodeInMode(w, mode).Compliance.CheckFIPS(t.Context(), w.Owner(), compliance.FIPSQuery{})
-		if err != nil || len(report.Issues) != 4 {
-			t.Fatalf("mode %s: got %+v, %v, want 4 issues", mode, report, err)
+		if err != nil || len(report.Issues) != 5 {
+			t.Fatalf("mode %s: got %+v, %v, want 5 issues", mode, report, err)
 		}
 		for _, issue := range report.Issues {
-			if want := mode == algs.Enabled; strings.Contains(issue.Fix, "set fips.mode to preferred") != want {
+			if want := mode == algs.Enabled; strings.Contains(issue.Fix, "preferred") != want {
 				t.Errorf("mode %s, %s: got the fix %q, want a change of mode = %t", mode, issue.Name, issue.Fix, want)
 			}
 		}
@@ -172,7 +173,7 @@ func TestFIPSCheck(t *testing.T) {
 		}
 	}
 	expect(compliance.FIPSQuery{})
-	carol := w.Account(w.Tenant, "carol", entity.Operator)
+	carol := w.FormerAccount(w.Tenant, "carol", entity.Operator)
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "chacha", Algorithm: algs.ChaCha20Poly1305})
 	w.NewContext(w.Tenant, contexts.ContextSpec{Name: "choice", Allowed: []algs.Name{algs.AES256GCMSIV}})
 	w.NewContext(w.NewTenant("other"), contexts.ContextSpec{Name: "foreign", Algorithm: algs.ChaCha20Poly1305})

@@ -123,8 +123,8 @@ func (p *settingsProposal) lockout(t *entity.Tenant, u *entity.User) error {
 		return fault.BadField(keyProviders, locks+", who logs in through "+u.Issuer+"; keep that provider with its "+
 			"tenant, or have an operator who logs in another way make the change")
 	case !sso && restricts && passwordBlocked:
-		return fault.BadField(keyFIPSMode, locks+", whose password hash is not approved; set the mode to preferred, "+
-			"restart the nodes and log in once (see runbooks/enable-fips.md)")
+		return fault.BadField(keyFIPSMode, locks+", whose password hash is not approved; have the user log in "+
+			"with the password once, which replaces the hash (see runbooks/enable-fips.md)")
 	case p.invalidatesPasskeys(t, u):
 		return fault.BadField(keyBaseURL, "would invalidate the required passkeys of "+u.Name+", which are bound to "+
 			u.Passkeys[0].RelyingParty+"; keep that name, or first remove the passkey requirement from the tenant's settings")
