@@ -1777,9 +1777,11 @@ paths:
         Counts data operations in the caller's tenant by month, subject and operation, from the audit logs of all nodes.
         Operators can request per-tenant totals. Unreachable nodes are listed in the response. With `days`, `object`,
         `key_id` or `group_by`, the rows instead count the uses of keys and secrets by subject and operation. Each batch
-        item is then one call, and a rewrap is a call with each of its two key versions.
+        item is then one call, and a rewrap is a call with each of its two key versions. All counts for a developer
+        cover only that user and the existing applications that they created, and any other ID in `subjects` is denied.
+        Viewers and developers get no names of other users.
       tags: [system]
-      x-roles: [admin, owner, operator, auditor]
+      x-roles: [viewer, developer, admin, owner, operator, auditor]
       x-states: [operational, degraded]
       parameters:
         - $ref: "#/components/parameters/RequestID"
@@ -11118,6 +11120,14 @@ components:
               context: { $ref: "#/components/schemas/ContextName" }
               tenant: { type: string, maxLength: 128, description: The tenant ID in the upstream deployment. }
               version: { $ref: "#/components/schemas/Version" }
+              derivation:
+                type: string
+                maxLength: 32
+                enum: [with-tenant, without-tenant]
+                description: >-
+                  The key's HKDF info: `{context}:{tenant}:v{version}:sz{bytes}` (with-tenant), or
+                  `{context}:{version}:{bytes}` (without-tenant), which requires cluster protocol version 9. If omitted, a
+                  key that is already imported keeps its derivation, and a new key gets with-tenant.
         hybrid_keys:
           type: array
           items:
@@ -11618,6 +11628,7 @@ components:
           description: The number of uses on each day that has any, oldest first. It covers all pages.
           items: { $ref: "#/components/schemas/AuditDay" }
         next: { type: string, description: The cursor to pass as after to continue. }
+        own_applications: { type: boolean, description: "True if the counts cover only the caller and the applications that they created." }
     AuditDay:
       type: object
       description: The successful and rejected uses on one day.

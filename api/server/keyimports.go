@@ -7,6 +7,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/fault"
+	"cryptoserve/engine/format/upstream"
 	"cryptoserve/engine/record/keys"
 	"cryptoserve/engine/service/keyimport"
 )
@@ -65,7 +66,7 @@ func (s *Server) importLegacy(x *exchange, in *wire.LegacyImportRequest) error {
 	request := keyimport.LegacyRequest{Import: in.ImportID, Wrapped: in.WrappedMaster, Master: in.Master}
 	for _, k := range in.Keys {
 		request.Versions = append(request.Versions, keyimport.LegacyVersion{
-			KeyID: k.KeyID, Context: k.Context, Tenant: k.Tenant, Number: k.Version,
+			KeyID: k.KeyID, Context: k.Context, Tenant: k.Tenant, Number: k.Version, Derivation: upstream.Derivation(k.Derivation),
 		})
 	}
 	for _, p := range in.HybridKeys {

@@ -1202,6 +1202,10 @@ type LegacyVersion struct {
 	// The tenant ID in the upstream deployment.
 	Tenant  string `json:"tenant"`
 	Version uint32 `json:"version"`
+	// The key's HKDF info: {context}:{tenant}:v{version}:sz{bytes} (with-tenant), or {context}:{version}:{bytes}
+	// (without-tenant), which requires cluster protocol version 9. If omitted, a key that is already imported keeps its
+	// derivation, and a new key gets with-tenant. One of: with-tenant, without-tenant.
+	Derivation string `json:"derivation,omitempty"`
 }
 
 // LegacyPair is used in LegacyImportRequest.HybridKeys.
@@ -1747,6 +1751,8 @@ type AuditUsageResponse struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// The number of uses on each day that has any, oldest first. It covers all pages.
 	Days []AuditDay `json:"days,omitempty"`
+	// True if the counts cover only the caller and the applications that they created.
+	OwnApplications bool `json:"own_applications,omitempty"`
 }
 
 // AuditUsage is used in AuditUsageResponse.Usage.

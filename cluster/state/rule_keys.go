@@ -265,7 +265,10 @@ func importLegacy(txn *memdb.Txn, c command.ImportLegacy) command.Outcome {
 			if sameLegacyKey(before, k) {
 				continue
 			}
-			if !since3(txn) || legacyKeyVerified(txn, before) {
+
+			// Uses are counted per context, so they do not verify the derivation of each key.
+			verified := legacyKeyVerified(txn, before) && !sameApartFromDerivation(before, k)
+			if !since3(txn) || verified {
 				return rejection(fault.Conflict, "an imported key version exists already, and is another")
 			}
 
@@ -436,6 +439,13 @@ func sameLegacyKey(a, b *keys.LegacyKey) bool {
 	}
 
 	return reflect.DeepEqual(x, y)
+}
+
+// sameApartFromDerivation is like sameLegacyKey, but ignores WithoutTenant. No key has that field before version 9.
+func sameApartFromDerivation(a, b *keys.LegacyKey) bool {
+	corrected := *a
+	corrected.WithoutTenant = b.WithoutTenant
+	return sameLegacyKey(&corrected, b)
 }
 
 func leaseUsage(txn *memdb.Txn, c command.LeaseUsage) command.Outcome {

@@ -38,9 +38,10 @@ type legacyImport struct {
 	dryRun               bool
 
 	// master is upstream CryptoServe's master key, derived from the master key string and the salt that the user
-	// supplied. defaultMaster is derived from the same string and upstream's default salt; it is used to detect that
-	// the user supplied the wrong salt. Both are nil with --master-number.
-	master, defaultMaster *upstream.Master
+	// supplied. commonMasters are derived from the same string and each of upstream's default salts; they are used to
+	// detect that the user supplied the wrong salt. Both are nil with --master-number.
+	master        *upstream.Master
+	commonMasters map[string]*upstream.Master
 
 	// doubtfulFlag names a flag whose file appears to hold more than the value, if there is one.
 	doubtfulFlag string
@@ -69,7 +70,15 @@ These columns are required:
   pqc_keys  id, context, algorithm, private_key_nonce, encrypted_private_key
 
 --check tests existing ciphertexts before the import, to detect a wrong master key or
-salt. Its file contains one binary ciphertext, or one base64 ciphertext per line.
+salt. Its file contains one binary ciphertext, or one base64 ciphertext per line. Each
+sample also shows which HKDF info its data key was derived with, and the import records
+that:
+
+  with-tenant     {context}:{tenant}:v{version}:sz{bytes}
+  without-tenant  {context}:{version}:{bytes}
+
+The output lists the data keys without a sample. Those get with-tenant, unless they are
+already imported. To correct one, repeat the import with a sample.
 --dry-run runs all checks and changes nothing.
 
 Each context must already exist under the same name. Rows are sent in batches. After an
@@ -94,8 +103,7 @@ left unchanged.`,
 				if err := a.readLegacyMaster(cmd.Context(), &in); err != nil {
 					return err
 				}
-				defer clear(in.master[:])
-				defer clear(in.defaultMaster[:])
+				defer in.zeroize()
 			}
 			return a.importLegacy(cmd.Context(), &in)
 		},
@@ -135,8 +143,18 @@ func (a *app) readLegacyMaster(ctx context.Context, in *legacyImport) error {
 	}
 
 	in.master = upstream.Extract(master, salt)
-	in.defaultMaster = upstream.Extract(master, []byte(upstream.DefaultSalt))
+	in.commonMasters = map[string]*upstream.Master{}
+	for _, common := range []string{upstream.DefaultSalt, upstream.SpecifiedSalt} {
+		in.commonMasters[common] = upstream.Extract(master, []byte(common))
+	}
 	return nil
+}
+
+func (in *legacyImport) zeroize() {
+	clear(in.master[:])
+	for _, master := range in.commonMasters {
+		clear(master[:])
+	}
 }
 
 // settingSyntax matches JSON, or the name of one of upstream's variables, as in a line of a .env file.
@@ -154,6 +172,38 @@ type legacySurvey struct {
 	versions int
 	pairs    int
 	verified int // keys that matched the master key
+
+	derivations map[string]upstream.Derivation // by key ID, for the data keys that have a sample
+	unsampled   []string                       // the IDs of the other data keys
+}
+
+// legacyReport is the output of import-legacy.
+type legacyReport struct {
+	wire.LegacyImportResponse
+
+	WithoutTenant []string `json:"keys_without_tenant,omitempty"`
+	WithoutSample []string `json:"keys_without_sample,omitempty"`
+}
+
+// printLegacyReport prints the keys whose derivation is unusual or unverified, and then the summary.
+func (a *app) printLegacyReport(total wire.LegacyImportResponse, found *legacySurvey, summary table) error {
+	report := legacyReport{LegacyImportResponse: total, WithoutSample: found.unsampled}
+	var view table
+	for _, id := range slices.Sorted(maps.Keys(found.derivations)) {
+		if found.derivations[id] == upstream.WithoutTenant {
+			report.WithoutTenant = append(report.WithoutTenant, id)
+			view = append(view, []any{"derived without tenant", id})
+		}
+	}
+	for _, id := range found.unsampled {
+		view = append(view, []any{"no sample", id})
+	}
+
+	if len(report.WithoutTenant) > 0 && len(report.WithoutSample) > 0 {
+		a.note("the keys without a sample may also be derived without a tenant, and then decrypt nothing; repeat the " +
+			"import with a ciphertext of each in --check")
+	}
+	return a.print(report, append(view, summary...))
 }
 
 // importLegacy runs all local checks before it sends the first row.
@@ -180,7 +230,7 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	}
 	total := wire.LegacyImportResponse{Master: in.number}
 	if !in.dryRun {
-		if total, err = a.sendLegacy(ctx, c, in, found.versions+found.pairs); err != nil {
+		if total, err = a.sendLegacy(ctx, c, in, found); err != nil {
 			return err
 		}
 	}
@@ -190,7 +240,7 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 			{"data keys", found.versions}, {"hybrid keys", found.pairs}, {"verified keys", found.verified}, {"imported", "nothing (--dry-run)"},
 		}
 	}
-	return a.print(total, view)
+	return a.printLegacyReport(total, found, view)
 }
 
 // surveyLegacy reads all key files and tests the master key against the sample ciphertexts and the first hybrid key
@@ -200,21 +250,12 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	if err != nil {
 		return nil, err
 	}
-	found := &legacySurvey{contexts: map[string]int{}}
+	found := &legacySurvey{contexts: map[string]int{}, derivations: map[string]upstream.Derivation{}}
 	for _, name := range in.keys {
 		err := legacyRows(ctx, name, func(row legacyRow) error {
-			found.contexts[row.context]++
-			if row.pair != nil {
-				found.pairs++
-			} else {
-				found.versions++
-			}
-			tried, named := old[row.keyID]
-			if in.master == nil || !named && (row.pair == nil || found.pairs > 1) {
-				return nil
-			}
+			samples := old[row.keyID]
 			delete(old, row.keyID)
-			return in.verifyMasterKey(&row, tried, found)
+			return found.add(in, &row, samples)
 		})
 		if err != nil {
 			return nil, fmt.Errorf("failed to read the keys from %s: %w", name, err)
@@ -235,88 +276,31 @@ func surveyLegacy(ctx context.Context, in *legacyImport) (*legacySurvey, error) 
 	return found, nil
 }
 
-// verifyMasterKey checks that the row's key was derived from, or encrypted under, the master key that the user
-// supplied. If the key matches only with upstream CryptoServe's default salt, the error's hint says so.
-func (in *legacyImport) verifyMasterKey(row *legacyRow, old []*upstream.Ciphertext, found *legacySurvey) error {
-	with := func(m *upstream.Master) (upstream.Verdict, error) {
-		if row.pair != nil {
-			p := row.pair
-			return m.TryKeyPair(&upstream.KeyPair{
-				KeyID: p.KeyID, Context: p.Context, Algorithm: p.Algorithm, Nonce: p.Nonce, Encrypted: p.EncryptedPrivateKey, WrapInfo: p.WrapInfo,
-			})
-		}
-		v := upstream.Version{KeyID: row.version.KeyID, Context: row.version.Context, Tenant: row.version.Tenant, Number: row.version.Version}
-		best := upstream.Mismatch
-		for _, c := range old {
-			verdict, err := m.Try(c, &v)
-			if err != nil || verdict == upstream.Match {
-				return verdict, err
-			}
-			best = max(best, verdict)
-		}
-		return best, nil
+// add counts a row, and verifies it if it has samples or is the first key pair.
+func (found *legacySurvey) add(in *legacyImport, row *legacyRow, samples []*upstream.Ciphertext) error {
+	found.contexts[row.context]++
+	isPair := row.pair != nil
+	if isPair {
+		found.pairs++
+	} else {
+		found.versions++
 	}
-	verdict, err := with(in.master)
-	switch {
-	case err != nil:
-		return err
-	case verdict == upstream.Match:
-		found.verified++
-		return nil
-	case verdict == upstream.Inconclusive:
-		return &hintError{
-			err: fmt.Errorf("cannot decrypt the ciphertexts for key %s", row.keyID),
-			hint: "--check requires ciphertexts without associated data; if these have none, the master key or " +
-				"salt is wrong",
-		}
-	}
-	hint := "compare both values with the deployment's CRYPTOSERVE_MASTER_KEY and CRYPTOSERVE_HKDF_SALT; the " +
-		"variable HKDF_SALT (without the prefix) does not affect any key"
-	if other, err := with(in.defaultMaster); err == nil && other == upstream.Match {
-		hint = "the default salt " + upstream.DefaultSalt + " matches, so the deployment did not set its own"
-	}
-	return &hintError{err: fmt.Errorf("key %s does not match: the master key or salt is wrong", row.keyID), hint: hint}
-}
 
-// readLegacyCiphertexts reads the sample ciphertexts and groups them by key ID.
-func readLegacyCiphertexts(ctx context.Context, names []string) (map[string][]*upstream.Ciphertext, error) {
-	byKey := map[string][]*upstream.Ciphertext{}
-	for _, name := range names {
-		data, err := userfile.Read(ctx, name, ciphertextBytes)
-		if err == nil {
-			err = parseLegacyCiphertexts(data, byKey)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read ciphertexts from %s: %w", name, err)
-		}
-	}
-	return byKey, nil
-}
-
-// parseLegacyCiphertexts parses one binary ciphertext, or one base64 ciphertext per line.
-func parseLegacyCiphertexts(data []byte, byKey map[string][]*upstream.Ciphertext) error {
-	if c, err := upstream.Parse(data); err == nil {
-		byKey[c.KeyID()] = append(byKey[c.KeyID()], c)
+	if !isPair && len(samples) == 0 {
+		found.unsampled = append(found.unsampled, row.keyID)
 		return nil
 	}
-	text, err := userfile.Text(data)
+	if in.master == nil || len(samples) == 0 && found.pairs > 1 {
+		return nil
+	}
+
+	derivation, err := in.verifyMasterKey(row, samples)
 	if err != nil {
 		return err
 	}
-	number := 0
-	for line := range strings.Lines(string(text)) {
-		if number++; strings.TrimSpace(line) == "" {
-			continue
-		}
-		packed, err := userfile.Base64([]byte(line), "ciphertext")
-		if err != nil {
-			return fmt.Errorf("line %d: %w", number, err)
-		}
-		c, err := upstream.Parse(packed)
-		if err != nil {
-			return fmt.Errorf("line %d: %w", number, err)
-		}
-		byKey[c.KeyID()] = append(byKey[c.KeyID()], c)
+	found.verified++
+	if !isPair {
+		found.derivations[row.keyID] = derivation
 	}
 	return nil
 }
@@ -361,7 +345,8 @@ func truncatedList(names []string) string {
 const legacyProgressInterval = 10_000
 
 // sendLegacy uploads the rows in batches. The first batch also imports the master key.
-func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport, all int) (wire.LegacyImportResponse, error) {
+func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport, found *legacySurvey) (wire.LegacyImportResponse, error) {
+	all := found.versions + found.pairs
 	total := wire.LegacyImportResponse{Master: in.number}
 	part, size := wire.LegacyImportRequest{}, 0
 	send := func() error {
@@ -386,6 +371,7 @@ func (a *app) sendLegacy(ctx context.Context, c *client.Client, in *legacyImport
 				part.HybridKeys = append(part.HybridKeys, *row.pair)
 				size += len(row.pair.EncryptedPrivateKey) / 3 * 4
 			} else {
+				row.version.Derivation = string(found.derivations[row.keyID])
 				part.Keys = append(part.Keys, *row.version)
 			}
 			if len(part.Keys)+len(part.HybridKeys) < legacyRowsPerRequest && size < legacyBytes {

@@ -17,8 +17,24 @@ import (
 	"cryptoserve/engine/format/envelope"
 )
 
-// DefaultSalt is the salt of an upstream deployment that did not configure one.
-const DefaultSalt = "cryptoserve-local-salt"
+const (
+	// DefaultSalt is the salt of an upstream deployment that did not configure one.
+	DefaultSalt = "cryptoserve-local-salt"
+	// SpecifiedSalt is the salt in section 4.2 of upstream's specification.
+	SpecifiedSalt = "crypto-serve-v1"
+)
+
+// Derivation names a form of the HKDF info of a data key.
+type Derivation string
+
+// Values of Derivation.
+const (
+	WithTenant    Derivation = "with-tenant"    // "{context}:{tenant}:v{version}:sz{bytes}", as upstream's code has it
+	WithoutTenant Derivation = "without-tenant" // "{context}:{version}:{bytes}", as section 4.2 of its specification has it
+)
+
+// Derivations returns all derivations.
+func Derivations() []Derivation { return []Derivation{WithTenant, WithoutTenant} }
 
 // Master is the HKDF pseudorandom key (PRK) from which an upstream deployment's keys are derived. It is the result of
 // HKDF-Extract (RFC 5869 section 2.2) on the deployment's master key string and salt.
@@ -36,14 +52,18 @@ func Extract(master, salt []byte) *Master {
 // Version is a row of upstream CryptoServe's key table. It identifies one version of a data key, which is derived from
 // the master key.
 type Version struct {
-	KeyID   string
-	Context string
-	Tenant  string
-	Number  uint32
+	KeyID      string
+	Context    string
+	Tenant     string
+	Number     uint32
+	Derivation Derivation // empty means WithTenant
 }
 
 // Info returns the HKDF info for a data key of size bytes.
 func (v *Version) Info(size int) []byte {
+	if v.Derivation == WithoutTenant {
+		return fmt.Appendf(nil, "%s:%d:%d", v.Context, v.Number, size)
+	}
 	return fmt.Appendf(nil, "%s:%s:v%d:sz%d", v.Context, v.Tenant, v.Number, size)
 }
 

@@ -89,6 +89,10 @@ func unsealPrivateKey[K any](
 // LegacyDEK is like DEK for a key of the given size that was imported from upstream CryptoServe.
 func (s *Service) LegacyDEK(ctx context.Context, tenant usecase.TenantView, k *keys.LegacyKey, size int) (*CachedKey[sensitive.Bytes], error) {
 	derived := upstream.Version{Context: k.Context, Tenant: k.OriginalTenant, Number: k.Number}
+	if k.WithoutTenant {
+		derived.Derivation = upstream.WithoutTenant
+	}
+
 	of := keyOwner{tenant: k.Tenant, keyID: k.KeyID, legacy: k.Master}
 	info := derived.Info(size)
 	return s.deks.get(ctx, fmt.Sprintf("legacy/%d/%s/%s", k.Master, k.Tenant, info), of,

@@ -100,6 +100,8 @@ type LegacyKey struct {
 	// key in the expanded form of FIPS 203, encrypted under the key that protects the tenant's stored keys.
 	Algorithm algs.Name `cbor:"9,keyasint,omitempty"`
 	Sealed    []byte    `cbor:"10,keyasint,omitempty"`
+	// WithoutTenant selects the derivation input "{context}:{number}:{bytes}" instead.
+	WithoutTenant bool `cbor:"11,keyasint,omitempty" since:"9"`
 }
 
 // LegacyCount is the number of imported keys in one group. The keys in a group have the same tenant, context, imported
@@ -157,6 +159,8 @@ func (k *LegacyKey) Validate() error {
 		return fmt.Errorf("imported key version %s must be deactivated, because imported keys are decrypt-only", k.KeyID)
 	case (k.Algorithm == "") != (len(k.Sealed) == 0) || len(k.Sealed) > maxSecret:
 		return fmt.Errorf("imported key version %s has an incomplete key pair", k.KeyID)
+	case k.WithoutTenant && k.Algorithm != "":
+		return fmt.Errorf("imported key version %s is a key pair, which has no derivation", k.KeyID)
 	}
 	if _, ok := algs.Of(k.Algorithm, algs.ClassHybrid); k.Algorithm != "" && !ok {
 		return fmt.Errorf("imported key version %s has unsupported algorithm %q", k.KeyID, k.Algorithm)

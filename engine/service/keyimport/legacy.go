@@ -19,12 +19,8 @@ import (
 )
 
 // LegacyVersion is a key version from the database of an upstream CryptoServe deployment.
-type LegacyVersion struct {
-	KeyID   string
-	Context string
-	Tenant  string // upstream tenant ID, an input to key derivation
-	Number  uint32
-}
+// If it names no derivation and is already imported, it keeps the recorded one.
+type LegacyVersion = upstream.Version
 
 // LegacyPair is a hybrid encryption key pair from the database of an upstream CryptoServe deployment.
 type LegacyPair = upstream.KeyPair
@@ -62,9 +58,12 @@ func (s *Service) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyR
 		tenant := s.store.View().Tenant(c.Subject.Tenant)
 		cmd := command.ImportLegacy{Tenant: c.Subject.Tenant, Import: in.Import}
 		for _, v := range in.Versions {
+			if err := s.checkDerivation(v.Derivation); err != nil {
+				return nil, err
+			}
 			cmd.Keys = append(cmd.Keys, keys.LegacyKey{
 				Tenant: c.Subject.Tenant, KeyID: v.KeyID, Context: v.Context, OriginalTenant: v.Tenant, Number: v.Number,
-				State: keys.Deactivated, CreatedAt: s.now().UnixMilli(),
+				State: keys.Deactivated, CreatedAt: s.now().UnixMilli(), WithoutTenant: derivesWithoutTenant(tenant, &v),
 			})
 		}
 		// Validate the key versions before creating anything in the HSM.
@@ -103,6 +102,28 @@ func (s *Service) ImportLegacy(ctx context.Context, c *usecase.Call, in *LegacyR
 	}
 	keep()
 	return out, nil
+}
+
+// checkDerivation returns an error unless the cluster can record the derivation.
+func (s *Service) checkDerivation(d upstream.Derivation) error {
+	switch {
+	case d != "" && !slices.Contains(upstream.Derivations(), d):
+		return fault.BadField("keys", "derivation must be with-tenant or without-tenant")
+	case d == upstream.WithoutTenant && !s.store.View().Cluster().Since9():
+		return fault.NeedsVersion("engine.legacy", "importing keys that were derived without a tenant requires", 9)
+	}
+	return nil
+}
+
+// derivesWithoutTenant returns keys.LegacyKey.WithoutTenant for a row. An import that is repeated without its samples
+// must not undo what they showed.
+func derivesWithoutTenant(tenant usecase.TenantView, v *LegacyVersion) bool {
+	if v.Derivation != "" {
+		return v.Derivation == upstream.WithoutTenant
+	}
+
+	k := tenant.LegacyKey(v.KeyID)
+	return k != nil && k.WithoutTenant
 }
 
 // legacyMaster returns the upstream master key that an import request refers to. If the master key has not been

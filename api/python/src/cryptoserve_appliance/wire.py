@@ -693,6 +693,7 @@ class LegacyImportRequestKeys(TypedDict):
     context: str
     tenant: str
     version: int
+    derivation: NotRequired[str]
 
 
 class LegacyImportRequestHybridKeys(TypedDict):
@@ -993,6 +994,7 @@ class AuditUsageResponse(TypedDict):
     warnings: NotRequired[list[str]]
     days: NotRequired[list[AuditDay]]
     next: NotRequired[str]
+    own_applications: NotRequired[bool]
 
 
 class AuditDay(TypedDict):

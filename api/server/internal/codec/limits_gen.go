@@ -349,9 +349,10 @@ var maxLengths = map[reflect.Type]map[string]int{
 		"wrap_info": 256,
 	},
 	reflect.TypeFor[wire.LegacyVersion](): {
-		"context": 128,
-		"key_id":  128,
-		"tenant":  128,
+		"context":    128,
+		"derivation": 32,
+		"key_id":     128,
+		"tenant":     128,
 	},
 	reflect.TypeFor[wire.LoginRequest](): {
 		"password": 1024,
