@@ -77,6 +77,10 @@ func TestRoleRightsAreDocumented(t *testing.T) {
 		if extends[role] == entity.Developer {
 			base += ", for all applications"
 		}
+		if role == entity.Developer { // sees the usage only of their own applications
+			base += ", except " + codeList([]rbac.Action{rbac.ReadUsage})
+			inherited = slices.DeleteFunc(inherited, func(a rbac.Action) bool { return a == rbac.ReadUsage })
+		}
 		for _, a := range inherited {
 			if roles := []entity.Role{role}; !rbac.UserMay(roles, a) || rbac.OnlyOwnApplications(roles, a) {
 				t.Errorf("%s is documented to have all rights of %s, but lacks %s", role, base, a)

@@ -87,6 +87,7 @@ func (c *Client) AuditUsage(ctx context.Context, q wire.AuditUsageQuery) (wire.A
 			}
 		}
 		whole.Days = answer.Days
+		whole.OwnApplications = whole.OwnApplications || answer.OwnApplications
 
 		if whole.Next == "" || q.Limit > 0 && len(whole.Usage) >= q.Limit {
 			return whole, nil

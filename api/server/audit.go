@@ -14,7 +14,7 @@ import (
 func auditRoutes(l Limits) []route {
 	return []route{
 		listRoute(l, "/api/v1/audit", rbac.SearchAudit, (*Server).searchAudit),
-		listRoute(l, "/api/v1/audit/usage", rbac.SearchAudit, (*Server).getAuditUsage),
+		listRoute(l, "/api/v1/audit/usage", rbac.ReadUsage, (*Server).getAuditUsage),
 		listRoute(l, "/api/v1/audit/logs", rbac.SearchAudit, (*Server).listAuditLogs),
 		listRoute(l, "/api/v1/audit/attestation", rbac.AttestAudit, (*Server).getAuditAttestation),
 		listRoute(l, "/api/v1/audit/lines", rbac.SearchAudit, (*Server).getAuditLines),

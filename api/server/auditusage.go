@@ -22,7 +22,7 @@ func (s *Server) getAuditUsage(x *exchange) error {
 
 	resp := wire.AuditUsageResponse{
 		Usage: make([]wire.AuditUsage, 0, len(found.Rows)), Missing: wireMissingLogs(found.Missing),
-		Warnings: found.Warnings, More: wire.More{Next: found.Next},
+		Warnings: found.Warnings, OwnApplications: found.OwnApplications, More: wire.More{Next: found.Next},
 	}
 	for i := range found.Rows {
 		resp.Usage = append(resp.Usage, wireUsageRow(&found.Rows[i]))

@@ -35,6 +35,7 @@ func TestIsRoutineRead(t *testing.T) {
 		{"user_1", "user.list", "", "success", true},
 		{"user_1", "audit.search", "", "success", true},
 		{"user_1", "audit.search", "usage", "success", true},
+		{"user_1", "audit.usage", "usage", "success", true},
 		{"user_1", "user.list", "", "denied", false},
 		{"user_2", "user.list", "", "success", false},
 		{"app_1", "key.list", "", "success", false},

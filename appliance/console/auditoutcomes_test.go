@@ -43,7 +43,7 @@ func TestPollsAreHidden(t *testing.T) {
 			for _, r := range []wire.AuditRecord{
 				{Action: "user.list"}, {Action: "system.overview"}, {Action: "cluster.read"}, {Action: "backup.list"},
 				{Action: "audit.search", Resource: "missed"}, {Action: "audit.search", Resource: "code=forbidden"},
-				{Action: "audit.search", Resource: "usage key_id=awaiting-destruction"},
+				{Action: "audit.usage", Resource: "usage key_id=awaiting-destruction"},
 			} {
 				r.Subject, r.Result = subject, "success"
 				log = append(log, r)

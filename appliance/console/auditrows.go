@@ -31,7 +31,7 @@ func isHousekeeping(r *wire.AuditRecord, viewer string) bool {
 		return action == rbac.RedeemDevice && r.Code == fault.Conflict.Code() // a CLI login polls until it is decided
 	}
 
-	dashboardSearch := action == rbac.SearchAudit && slices.Contains(dashboardSearches, r.Resource)
+	dashboardSearch := readsAuditLogs(action) && slices.Contains(dashboardSearches, r.Resource)
 	polled := dashboardSearch || slices.Contains(dashboardReads, action)
 	return polled || slices.Contains(housekeepingActions, action) || isRoutineRead(r, viewer)
 }
@@ -154,12 +154,17 @@ func isRoutineRead(r *wire.AuditRecord, viewer string) bool {
 		return false
 	}
 	action := rbac.Action(r.Action)
-	if action == rbac.SearchAudit {
+	if readsAuditLogs(action) {
 		lastTerm := r.Resource[strings.LastIndexByte(r.Resource, ' ')+1:]
 		return slices.Contains([]string{"", "missed", "changes", "category=use", "usage"}, lastTerm) ||
 			slices.Contains(deletionSearches, r.Resource)
 	}
 	return isPlainRead(action)
+}
+
+// readsAuditLogs reports whether the action is a search or a usage report, whose resource lists its terms.
+func readsAuditLogs(action rbac.Action) bool {
+	return action == rbac.SearchAudit || action == rbac.ReadUsage
 }
 
 // isPlainRead reports whether an action reads without exporting data.

@@ -60,6 +60,9 @@ func usagePage(v *request) (*page, error) {
 		here.Set("tenants", "yes")
 		of = "all tenants"
 	}
+	if found.OwnApplications {
+		of = "your applications"
+	}
 	fields := []field{{Name: "month", Label: "Month", Kind: selectField, Choices: monthChoices(now, month)}}
 	if v.can(rbac.CreateTenant) {
 		fields = append(fields, field{Name: "tenants", Label: "Show totals for all tenants", Kind: checkboxField, Value: here.Get("tenants")})

@@ -19,7 +19,8 @@ func (a *app) auditUsageCommand() *cobra.Command {
 		Use: "usage", Short: "Show monthly usage, or who used a key or secret",
 		Long: `Show how many cryptographic operations each application or user in your tenant performed
 per month. The counts come from the audit logs of all nodes. Operators can use --tenants
-to see only the total for each tenant.
+to see only the total for each tenant. Developers see only the applications that they
+created.
 
 With --resource, --key-id or --days, show instead who used each version of a key or secret,
 or tried to, and when they last did. Each batch item counts as one use, as does each
@@ -94,8 +95,7 @@ func (a *app) printUsage(q *wire.AuditUsageQuery, found wire.AuditUsageResponse,
 		return err
 	}
 
-	a.warnMissingNodes(found.Missing)
-	a.warn(found.Warnings)
+	a.warnOfUncounted(&found)
 	switch {
 	case found.Since == "":
 	case ofUses:
@@ -105,6 +105,15 @@ func (a *app) printUsage(q *wire.AuditUsageQuery, found wire.AuditUsageResponse,
 		a.note("counts start at %s", stripControlChars(found.Since))
 	}
 	return nil
+}
+
+// warnOfUncounted says which uses a report may lack.
+func (a *app) warnOfUncounted(found *wire.AuditUsageResponse) {
+	a.warnMissingNodes(found.Missing)
+	a.warn(found.Warnings)
+	if found.OwnApplications {
+		a.note("only the uses by your own applications were checked; the viewer role shows all")
+	}
 }
 
 func monthlyView(rows []wire.AuditUsage, tenants bool) table {

@@ -112,7 +112,7 @@ func (a *app) showVersion(cmd *cobra.Command, args []string) error {
 }
 
 // warnOfMissingRecords says which audit records of a version, or of all for "", are missing. The usage counts can lack the
-// same uses. It prints nothing if the user may not read the audit log.
+// same uses. It prints nothing if the user may not read usage reports.
 func (a *app) warnOfMissingRecords(ctx context.Context, keyID string) {
 	if a.output != outputTable {
 		return
@@ -129,8 +129,7 @@ func (a *app) warnOfAttempts(ctx context.Context, keyID string) {
 	if err != nil {
 		a.note("could not check who tried to use this version: %s", stripControlChars(err.Error()))
 	}
-	a.warnMissingNodes(found.Missing)
-	a.warn(found.Warnings)
+	a.warnOfUncounted(&found)
 
 	for i := range found.Usage {
 		if u := &found.Usage[i]; u.Refused > 0 && u.LastRefusedAt >= u.LastUsedAt {

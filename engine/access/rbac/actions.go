@@ -325,6 +325,8 @@ var (
 	// ReplayPolicy evaluates a policy against past calls, so it is limited to roles that may both test policies and
 	// search the audit logs.
 	ReplayPolicy = define("policy.replay", admins|auditor, 0, NoConfirm, EventRead)
+	// ReadUsage returns totals that are counted from the audit logs, but no records.
+	ReadUsage = define("audit.usage", viewer|creator|admins|operator|auditor, 0, NoConfirm, EventRead)
 )
 
 // The cryptographic inventory and the FIPS check. The use cases limit what each role sees.

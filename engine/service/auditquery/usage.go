@@ -13,7 +13,6 @@ import (
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/audit"
 	"cryptoserve/engine/fault"
-	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/usecase"
 )
 
@@ -58,6 +57,8 @@ type UsageResult struct {
 	// Warnings are other reasons why the counts may be incomplete.
 	Warnings []string
 	Days     map[string]uint64 // see audit.Usage
+	// OwnApplications is set if the counts cover only the caller and the applications that they created.
+	OwnApplications bool
 
 	last audit.UsageKey // decoded form of Next
 }
@@ -77,13 +78,13 @@ func (w *UsageRequest) requiredAction() rbac.Action {
 	if w.Tenants {
 		return rbac.CreateTenant
 	}
-	return rbac.SearchAudit
+	return rbac.ReadUsage
 }
 
-// AuditUsage computes a usage report from the audit logs of all nodes. As in a search, users see only their own tenant
-// unless req.Tenants is set.
+// AuditUsage computes a usage report from the audit logs of all nodes. Users see only their own tenant unless req.Tenants
+// is set, and developers only their own applications.
 func (s *Service) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
-	r := c.Begin(rbac.SearchAudit)
+	r := c.Begin(rbac.ReadUsage)
 	r.Resource = "usage"
 	if req.Month != "" {
 		r.Resource += " month=" + req.Month
@@ -105,9 +106,51 @@ func (s *Service) AuditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 }
 
 func (s *Service) auditUsage(ctx context.Context, c *usecase.Call, req *UsageRequest) (*UsageResult, error) {
-	if err := s.authorizeUsage(c, req, s.base.AuthorizeUser); err != nil {
+	scope, err := s.authorizeUsage(c, req, s.base.AuthorizeUser)
+	if err != nil {
 		return nil, err
 	}
+
+	q, err := s.usageQuery(c, req)
+	if err != nil {
+		return nil, err
+	}
+
+	// The nodes apply the subjects before they count, so no total, cursor or warning depends on anybody else's uses.
+	if len(q.Subjects) == 0 {
+		q.Subjects = scope.subjects
+	}
+	if !scope.covers(q.Subjects) {
+		return nil, errOtherSubjects
+	}
+
+	result, err := s.queryUsageIn(ctx, scope, q)
+	if err != nil {
+		return nil, err
+	}
+
+	// Authorize again, because the caller's permissions may have changed during the query.
+	scope, err = s.authorizeUsage(c, req, s.base.ReauthorizeUser)
+	if err != nil {
+		return nil, err
+	}
+	if !scope.covers(q.Subjects) {
+		return nil, usecase.ErrForbidden
+	}
+
+	tenant := s.base.Store.View().Tenant(c.Subject.Tenant)
+	scope.withholdUserNames(tenant, result.Rows)
+	if req.KeyID == AwaitingDestruction {
+		result.Warnings = append(result.Warnings, importedKeyWarnings(tenant)...)
+	}
+	if len(result.Rows) == 0 && req.After == "" {
+		return result, req.checkKeyID(tenant)
+	}
+	return result, nil
+}
+
+// usageQuery validates a request and converts it to a query of the nodes.
+func (s *Service) usageQuery(c *usecase.Call, req *UsageRequest) (*audit.UsageQuery, error) {
 	limit := cmp.Or(req.Limit, MaxLimit)
 	if limit < 1 || limit > MaxLimit {
 		return nil, errBadLimit
@@ -141,24 +184,7 @@ func (s *Service) auditUsage(ctx context.Context, c *usecase.Call, req *UsageReq
 		c.KeepName("object=" + req.Object)
 	}
 
-	result, err := s.queryUsage(ctx, c.Subject.ID, &q)
-	if err != nil {
-		return nil, err
-	}
-
-	// Authorize again, because the caller's permissions may have changed during the query.
-	if err := s.authorizeUsage(c, req, s.base.ReauthorizeUser); err != nil {
-		return nil, err
-	}
-
-	tenant := s.base.Store.View().Tenant(c.Subject.Tenant)
-	if req.KeyID == AwaitingDestruction {
-		result.Warnings = append(result.Warnings, importedKeyWarnings(tenant)...)
-	}
-	if len(result.Rows) == 0 && req.After == "" {
-		return result, req.checkKeyID(tenant)
-	}
-	return result, nil
+	return &q, nil
 }
 
 // queryUsage sums the totals of all nodes. q.Limit must exceed the size of the page by one.
@@ -209,21 +235,6 @@ func (s *Service) askNodes(ctx context.Context, caller string, q *audit.UsageQue
 		}
 	}
 	return parts, nil
-}
-
-var errTenantRecords = fault.New(fault.Forbidden, "engine.audit", "permission denied: the tenant's setting "+
-	"operator_audit_scope limits operators to appliance-level records; request the totals per tenant (--tenants), or "+
-	"ask an owner for the admin or auditor role")
-
-// authorizeUsage checks the request's permission with the given function, and that the caller may see the subjects.
-func (s *Service) authorizeUsage(
-	c *usecase.Call, req *UsageRequest, authorize func(*usecase.Call, rbac.Action) (*entity.User, error),
-) error {
-	user, err := authorize(c, req.requiredAction())
-	if err == nil && !req.Tenants && !s.base.NamesVisible(user, c.Tenant()) {
-		return errTenantRecords
-	}
-	return err
 }
 
 // mergeUsage sums the nodes' rows by UsageKey and truncates the result to the limit. Every node sorts its rows in the
