@@ -224,6 +224,15 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	if err := a.requireLegacyContexts(ctx, c, found); err != nil {
 		return err
 	}
+
+	state, err := c.State(ctx)
+	if err != nil {
+		return err
+	}
+	if err := found.fitServer(state.Version); err != nil {
+		return err
+	}
+
 	if found.verified == 0 && in.master != nil {
 		a.note("the master key and salt have not been verified; use --check FILE to test them against existing " +
 			"ciphertexts")

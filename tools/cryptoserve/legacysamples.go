@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"cryptoserve/api/wire"
@@ -49,6 +51,25 @@ func (in *legacyImport) verifyMasterKey(row *legacyRow, samples []*upstream.Ciph
 		hint: "compare both values with the deployment's CRYPTOSERVE_MASTER_KEY and CRYPTOSERVE_HKDF_SALT; the " +
 			"variable HKDF_SALT (without the prefix) does not affect any key",
 	}
+}
+
+// fitServer omits the derivations for a node of release 1.6.0, which rejects that member and knows only one of them.
+func (found *legacySurvey) fitServer(version string) error {
+	if !strings.HasPrefix(version, "1.6.") {
+		return nil
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(found.derivations)) {
+		if found.derivations[id] == upstream.WithoutTenant {
+			return &hintError{
+				err:  fmt.Errorf("key %s was derived without a tenant, which release 1.6.0 cannot import", id),
+				hint: "upgrade the cluster, and finalize protocol version 9",
+			}
+		}
+	}
+
+	clear(found.derivations)
+	return nil
 }
 
 // masterTrial is the result of testing a master key against one row.
