@@ -147,7 +147,11 @@ func (t *Token) compareMasterAttributes(s *session, read []*pkcs11.Attribute) (s
 		}
 
 		ours, err := readAttribute(t.module, s, t.keys.Load().master, a.typ)
-		if err == nil && !bytes.Equal(value, ours) {
+		if err != nil {
+			described = append(described, a.name+" not compared")
+			continue
+		}
+		if !bytes.Equal(value, ours) {
 			return "", crossCheckError(a.name, value, ours)
 		}
 		described = append(described, fmt.Sprintf("%s=%t", a.name, value[0] != 0))
