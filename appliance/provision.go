@@ -192,7 +192,8 @@ func (n *node) provisionFirstNode(
 	record.Server = "https://" + n.config().ClientAddress()
 	record.CA = string(n.pki.TrustPEM())
 	record.MasterKCV = n.identity.MasterKCV
-	record.FIPS, record.Custodians = cmp.Or(n.cfg.FIPS.Mode, "disabled"), wire.NoCustodians
+	record.FIPS = n.cfg.FIPS.CheckedMode().String()
+	record.Custodians = wire.NoCustodians
 	if custodians != nil {
 		record.Custodians = fmt.Sprintf("ceremony %s: recovery requires %d of %d shares; ", custodians.ID,
 			custodians.Needed, custodians.Shares)

@@ -87,8 +87,6 @@ type Config struct {
 	defaultNames []string
 	// generated is true if the file starts with generatedHeader.
 	generated bool
-	// tolerated is the reason why the file had to be read as earlier releases did, or nil.
-	tolerated error
 	// drill is the data directory of the recovery drill that the node runs, if any.
 	drill datadir.Dir
 }
@@ -171,6 +169,15 @@ const fipsVariable = "FIPS_MODE"
 func (c *FIPSConfig) CheckedMode() algs.Mode {
 	mode, _ := c.EffectiveMode() // the strictest mode after an error
 	return mode
+}
+
+// yieldToVariable lets FIPS_MODE raise the mode that was chosen during setup. Lowering it remains a conflict.
+func (c *FIPSConfig) yieldToVariable() {
+	variable := os.Getenv(fipsVariable)
+	raises := variable == algs.Enabled.String() || variable != "" && c.Mode == algs.Disabled.String()
+	if raises {
+		c.Mode = ""
+	}
 }
 
 // EffectiveMode returns the FIPS mode from fips.mode or the environment. It fails if the two conflict.

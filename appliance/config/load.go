@@ -7,8 +7,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/goccy/go-yaml"
-
 	"cryptoserve/api/interview"
 	"cryptoserve/appliance/internal/datadir"
 	"cryptoserve/appliance/internal/host"
@@ -39,45 +37,11 @@ func Check(path string) error {
 func Parse(path string) (Config, error) {
 	c := Default()
 	c.file = path
-	raw, err := c.readText()
+	file, err := c.readFile()
 	if err != nil {
 		return c, err
 	}
 	generated := c.generated
-	file, err := c.parseText(raw)
-	if err == nil {
-		_, err = build(path, file, nil)
-	}
-	if err != nil {
-		if former := formerDocument(path, raw); former != nil {
-			return resolve(path, former, generated, err)
-		}
-	}
-	if file == nil {
-		return c, err
-	}
-	return resolve(path, file, generated, nil)
-}
-
-// formerDocument reads a rejected file as earlier releases did, so that an upgrade does not stop a node. It returns nil
-// unless the file then describes a provisioned node.
-func formerDocument(path string, raw []byte) *yamlfile.Document {
-	file := yamlfile.ParseFormer(raw)
-	if file == nil {
-		return nil
-	}
-	c, err := build(path, withFileRules(file), nil)
-	if err == nil {
-		_, err = c.Dir().ReadIdentity()
-	}
-	if err != nil {
-		return nil
-	}
-	return file
-}
-
-// resolve combines a parsed configuration file with the node's stored settings.
-func resolve(path string, file *yamlfile.Document, generated bool, tolerated error) (c Config, err error) {
 	if c, err = build(path, file, nil); err != nil {
 		return c, err
 	}
@@ -87,7 +51,7 @@ func resolve(path string, file *yamlfile.Document, generated bool, tolerated err
 			c, err = build(path, file, id.Settings)
 			c.HSM.owner = host.OwnerOf(dir.Path(datadir.IdentityFile))
 		}
-		if c.generated, c.tolerated = generated, tolerated; err != nil {
+		if c.generated = generated; err != nil {
 			return c, err
 		}
 		c.defaultNames = id.DefaultNames
@@ -105,15 +69,7 @@ func resolve(path string, file *yamlfile.Document, generated bool, tolerated err
 // readFile parses the configuration file. For a Config without a file, it returns the few settings that an
 // unprovisioned node needs.
 func (c *Config) readFile() (*yamlfile.Document, error) {
-	raw, err := c.readText()
-	if err != nil {
-		return nil, err
-	}
-	return c.parseText(raw)
-}
-
-func (c *Config) readText() ([]byte, error) {
-	raw, err := yaml.Marshal(map[string]any{"version": Version, "data_dir": c.DataDir, "listen": c.Listen})
+	raw, err := yamlfile.Marshal(map[string]any{"version": Version, "data_dir": c.DataDir, "listen": c.Listen})
 	if c.file != "" {
 		raw, err = host.ReadText(c.file, func(raw []byte) ([]byte, error) { return raw, nil })
 	}
@@ -121,21 +77,13 @@ func (c *Config) readText() ([]byte, error) {
 		return nil, fmt.Errorf("config %s: %w", c.file, err)
 	}
 	c.generated = bytes.HasPrefix(raw, []byte(generatedHeader))
-	return raw, nil
-}
 
-func (c *Config) parseText(raw []byte) (*yamlfile.Document, error) {
 	file, err := yamlfile.Parse(raw)
 	if err != nil {
 		return nil, fmt.Errorf("config %s: %w", c.file, err)
 	}
-	return withFileRules(file), nil
-}
-
-func withFileRules(file *yamlfile.Document) *yamlfile.Document {
 	file.NullIsText = interview.NullIsText(file.Has, "")
-	file.DropFractions = true // as earlier releases did; a template may compute a size
-	return file
+	return file, nil
 }
 
 // build applies the settings from initial setup, if any, and then the configuration file to the defaults.
@@ -162,7 +110,11 @@ func build(path string, file *yamlfile.Document, settings []byte) (Config, error
 }
 
 // applyStored applies settings in the JSON format of the node's identity file.
-func (c *Config) applyStored(settings []byte) error { return c.decodeStored(settings, true) }
+func (c *Config) applyStored(settings []byte) error {
+	err := c.decodeStored(settings, true)
+	c.FIPS.yieldToVariable()
+	return err
+}
 
 // checkNewSettings rejects the inexact and ambiguous numbers that applyStored tolerates for an existing node.
 func (c *Config) checkNewSettings(settings []byte) error {
@@ -170,12 +122,12 @@ func (c *Config) checkNewSettings(settings []byte) error {
 }
 
 func (c *Config) decodeStored(settings []byte, lenient bool) error {
-	stored, err := yamlfile.Parse(settings)
+	stored, err := yamlfile.ParseJSON(settings)
 	if err != nil {
 		return fmt.Errorf("settings from initial setup: %w", err)
 	}
 	stored.NullIsText = func(string) bool { return false }
-	stored.DropFractions, stored.AllowAmbiguous = lenient, lenient
+	stored.Lenient = lenient
 	c.stored = append(slices.Clip(c.stored), stored)
 	var problems []error
 	for _, err := range yamlfile.Errors(stored.Decode(c)) {
@@ -192,7 +144,7 @@ const generatedHeader = "# While this line is first, generated keys with their i
 
 // Write atomically replaces the file at path with the node's own part of c, in the format that Load reads.
 func (c *Config) Write(path string) error {
-	raw, err := yaml.Marshal(c.Own())
+	raw, err := yamlfile.Marshal(c.Own())
 	if err != nil {
 		return err
 	}

@@ -55,6 +55,7 @@ func TestFIPSModeIsOneSwitch(t *testing.T) {
 	testenv.Sequential(t)
 	f := newFreshHost(t)
 	d, _ := f.serve("unprovisioned")
+	edit(t, f.answers, "config:", "config:\n  fips: {mode: disabled}") // the interview stores its default
 	record := f.init()
 	owner := f.signIn(d, &record)
 

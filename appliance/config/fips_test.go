@@ -1,0 +1,33 @@
+package config
+
+import (
+	"testing"
+
+	"cryptoserve/engine/crypto/algs"
+)
+
+// The setup stores its answer for the FIPS mode even if that is the default.
+func TestFIPSVariableRaisesTheModeFromSetup(t *testing.T) {
+	for _, c := range []struct {
+		stored, variable string
+		want             algs.Mode
+		conflicts        bool
+	}{
+		{stored: "disabled", variable: "enabled", want: algs.Enabled},
+		{stored: "disabled", variable: "preferred", want: algs.Preferred},
+		{stored: "preferred", variable: "enabled", want: algs.Enabled},
+		{stored: "preferred", want: algs.Preferred},
+		{stored: "preferred", variable: "disabled", want: algs.Enabled, conflicts: true},
+		{stored: "enabled", variable: "preferred", want: algs.Enabled, conflicts: true},
+	} {
+		t.Setenv(fipsVariable, c.variable)
+		config := Default()
+		if err := config.applyStored([]byte(`{"fips": {"mode": "` + c.stored + `"}}`)); err != nil {
+			t.Fatal(err)
+		}
+
+		if got, err := config.FIPS.EffectiveMode(); got != c.want || (err != nil) != c.conflicts {
+			t.Errorf("%+v: got %v and %v", c, got, err)
+		}
+	}
+}
