@@ -114,7 +114,7 @@ type Ciphertext struct{ frame envelope.Frame }
 func Parse(b []byte) (*Ciphertext, error) {
 	f, err := envelope.Parse(b)
 	if err != nil || f.Format > 3 {
-		return nil, errors.New("not an upstream CryptoServe ciphertext")
+		return nil, errors.New("not an upstream CryptoServe ciphertext, whose header is compact JSON with the fields in their specified order")
 	}
 	return &Ciphertext{f}, nil
 }
