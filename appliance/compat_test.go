@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v4"
 
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/datadir"

@@ -70,6 +70,5 @@ func Profiles() []Profile {
 // ProfileNamed returns a built-in profile, or fault.Malformed with the list of valid names.
 func ProfileNamed(name string) (*Profile, error) { return builtinProfiles().Named(name) }
 
-// ParseTolerantProfile parses a custom profile, which has the fields of one entry in profiles.yaml. If earlier
-// releases accepted an invalid profile, it returns the profile together with the error.
-func ParseTolerantProfile(text []byte) (*Profile, error) { return profile.ParseTolerant(text) }
+// ParseProfile parses a custom profile, which has the fields of one entry in profiles.yaml.
+func ParseProfile(text []byte) (*Profile, error) { return profile.Parse(text) }

@@ -18,8 +18,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goccy/go-yaml"
 	"github.com/santhosh-tekuri/jsonschema/v6"
+	"go.yaml.in/yaml/v4"
 
 	"cryptoserve/api"
 )
@@ -54,7 +54,7 @@ type Document struct {
 // Load reads the OpenAPI document that the API server publishes.
 func Load() (*Document, error) {
 	var tree any
-	if err := yaml.UnmarshalWithOptions(api.Document, &tree, yaml.Strict()); err != nil {
+	if err := yaml.Load(api.Document, &tree, yaml.WithKnownFields()); err != nil {
 		return nil, fmt.Errorf("read openapi.yaml: %w", err)
 	}
 	text, err := json.Marshal(tree)

@@ -9,9 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/lexer"
-	"github.com/goccy/go-yaml/token"
+	"go.yaml.in/yaml/v4"
 
 	"cryptoserve/api"
 	"cryptoserve/tools/dev/testenv"
@@ -62,6 +60,16 @@ func eachMember(node any, path []string, visit func(path []string, value any)) {
 	}
 }
 
+func rejectAnchors(t *testing.T, file string, n *yaml.Node) {
+	t.Helper()
+	if n.Anchor != "" || n.Tag == "!!merge" {
+		t.Errorf("%s:%d: generators fail on anchors, aliases and merge keys; use $ref or repeat the text", file, n.Line)
+	}
+	for _, child := range n.Content {
+		rejectAnchors(t, file, child)
+	}
+}
+
 func TestOpenAPIConventions(t *testing.T) {
 	testenv.Convention(t)
 	testenv.Slow(t)
@@ -72,12 +80,11 @@ func TestOpenAPIConventions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, tk := range lexer.Tokenize(string(text)) {
-			if tk.Type == token.AnchorType || tk.Type == token.AliasType || tk.Type == token.MergeKeyType {
-				t.Errorf("%s:%d: generators fail on anchors, aliases and merge keys; use $ref or repeat the text",
-					file, tk.Position.Line)
-			}
+		var document yaml.Node
+		if err := yaml.Load(text, &document); err != nil {
+			t.Fatal(err)
 		}
+		rejectAnchors(t, file, &document)
 		tree := jsonTree(t, text)
 		eachMember(tree, nil, func(path []string, value any) {
 			at := file + ": " + strings.Join(path, " ")

@@ -54,6 +54,7 @@ func (c *Config) CheckReload(running *Config) error {
 	known := Problems(running.locate(running.unusableValues()...))
 	var problems []error
 	for _, p := range Problems(c.check(&files)) {
+		// The message names the value, so an equal message is the same problem, whatever its wording.
 		if !slices.ContainsFunc(known, func(k *Problem) bool { return k.Err.Error() == p.Err.Error() }) {
 			problems = append(problems, p)
 		}
@@ -81,34 +82,7 @@ func (c *Config) CheckNewNode() error {
 
 // unusableValues reports the values that do not work, but that earlier releases started with.
 func (c *Config) unusableValues() []error {
-	list := slices.Concat(c.nameProblems(), c.Cluster.unusableValues(), c.temporaryPaths())
-	for _, err := range yamlfile.Errors(c.tolerated) { // without the file name, which locate adds
-		if p, ok := errors.AsType[*Problem](err); ok {
-			err = inSetting(p.Key, p.Err)
-		} else if e, ok := errors.AsType[*yamlfile.Error](err); ok {
-			err = e
-		}
-		list = append(list, err)
-	}
-	if profile, err := c.HSM.readProfile(); profile != nil && err != nil {
-		list = append(list, fmt.Errorf("hsm.profile: %s: %w", c.HSM.Profile, err))
-	}
-	return append(list, c.droppedFractions()...)
-}
-
-// droppedFractions reports the numbers in the configuration file that were truncated to an integer.
-func (c *Config) droppedFractions() (list []error) {
-	if c.written == nil {
-		return nil
-	}
-	strict := *c.written
-	strict.DropFractions = false
-	for _, err := range yamlfile.Errors(strict.Decode(new(Config))) {
-		if e, ok := errors.AsType[*yamlfile.Error](err); ok {
-			list = append(list, inSetting(e.Key, e.Err))
-		}
-	}
-	return list
+	return slices.Concat(c.nameProblems(), c.Cluster.unusableValues(), c.temporaryPaths())
 }
 
 // FileWarnings returns UnusableFiles and the API certificate's warnings, with the location of each setting.

@@ -236,9 +236,9 @@ func TestFixedDefaultsMatchReference(t *testing.T) {
 
 // TestValuesOfEarlierReleases covers values that templates produce, and that released nodes started with.
 func TestValuesOfEarlierReleases(t *testing.T) {
-	c := parse(t, "hsm:\n  module: /usr/lib/vendor.so\n  token_label: null\n  sessions: 8.5\n")
-	if c.HSM.TokenLabel != defaultTokenLabel || c.HSM.Sessions != 8 {
-		t.Errorf("got HSM settings %+v, want the default token label and 8 sessions", c.HSM)
+	c := parse(t, "hsm:\n  module: /usr/lib/vendor.so\n  token_label: null\n")
+	if c.HSM.TokenLabel != defaultTokenLabel {
+		t.Errorf("got HSM settings %+v, want the default token label", c.HSM)
 	}
 	if warnings := c.textWarnings(); len(warnings) != 1 {
 		t.Errorf("warnings %v, want one for the label", warnings)

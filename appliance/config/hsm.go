@@ -146,15 +146,6 @@ func (c *HSMConfig) Library() (library string, store *softhsm.Store, err error) 
 // loadProfile loads hsm.profile, which is a built-in name or a file. It returns nil if the setting is empty, so that
 // package hsm detects the profile.
 func (c *HSMConfig) loadProfile() (*hsm.Profile, error) {
-	profile, err := c.readProfile()
-	if profile == nil {
-		return nil, err
-	}
-	return profile, nil
-}
-
-// readProfile returns both a profile and an error for a malformed file that a node can start with.
-func (c *HSMConfig) readProfile() (*hsm.Profile, error) {
 	switch {
 	case c.Profile == "":
 		return nil, nil
@@ -165,7 +156,12 @@ func (c *HSMConfig) readProfile() (*hsm.Profile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return hsm.ParseTolerantProfile(text)
+
+	profile, err := hsm.ParseProfile(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", c.Profile, err)
+	}
+	return profile, nil
 }
 
 // External reports whether the operator provides the HSM, as opposed to a SoftHSM2 token that the node manages.

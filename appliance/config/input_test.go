@@ -64,7 +64,7 @@ func TestInexactNumbersAreAcceptedOnlyIfAlreadyStored(t *testing.T) {
 	}
 }
 
-func TestProvisionedNodeStartsWithAFormerlyValidFile(t *testing.T) {
+func TestProvisionedNodeDoesNotStartWithAMalformedFile(t *testing.T) {
 	dir := datadir.Dir(t.TempDir())
 	if err := dir.WriteIdentity(&datadir.Identity{Format: datadir.IdentityFormat, NodeID: "node_1", ClusterID: "cluster_1"}); err != nil {
 		t.Fatal(err)
@@ -74,17 +74,20 @@ func TestProvisionedNodeStartsWithAFormerlyValidFile(t *testing.T) {
 		"hsm: {pin_file: /p, sessions: 8}\n---\n---\nhsm: {sessions: 9}": "line 6: unexpected second YAML document",
 		"hsm: {pin_file: /p,#c\n  sessions: 8}":                          "line 3: invalid YAML",
 		`hsm: {pin_file:"/p", sessions: 8}`:                              "unknown field",
+		"hsm: {pin_file: /p, sessions: 8.5}":                             "line 3: hsm.sessions: must be a whole number",
 	} {
-		c, err := Load(writeConfig(t, "version: 1\ndata_dir: "+string(dir)+"\n"+text))
-		if err != nil || c.HSM.Sessions != 8 {
-			t.Fatalf("%q: %d sessions, %v", text, c.HSM.Sessions, err)
+		_, err := Load(writeConfig(t, "version: 1\ndata_dir: "+string(dir)+"\n"+text))
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
-		_, unprovisioned := Load(writeConfig(t, "version: 1\ndata_dir: "+t.TempDir()+"\n"+text))
-		for _, got := range []any{c.StartupProblems(), c.Check(), c.CheckReload(new(Default())), unprovisioned} {
-			if !strings.Contains(fmt.Sprint(got), want) {
-				t.Errorf("%q: got %v, want %q", text, got, want)
-			}
-		}
+	}
+}
+
+func TestStoredSettingsMayContainAnyCharacter(t *testing.T) {
+	const raw = "a\u0085\u00a0\u2028\ufffd\x7f"
+	c := nodeWith(t, "", `{"hsm": {"token_label": "`+raw+`\ud83d\ude00\/"}}`)
+	if want := raw + "\U0001F600/"; c.HSM.TokenLabel != want {
+		t.Errorf("got the label %q, want %q", c.HSM.TokenLabel, want)
 	}
 }
 
@@ -94,36 +97,24 @@ func TestFormerOctalNumberHasAWarning(t *testing.T) {
 	}
 }
 
-func TestFractionStartsButFailsTheCheck(t *testing.T) {
-	for _, number := range []string{"8.5", `"8.5"`, "85e-1"} {
-		c, err := Load(writeConfig(t, "version: 1\ndata_dir: "+t.TempDir()+"\nhsm: {pin_file: /p, sessions: "+number+"}"))
-		if err != nil || c.HSM.Sessions != 8 {
-			t.Fatalf("%s: %d sessions, %v", number, c.HSM.Sessions, err)
-		}
-		for _, got := range []any{c.StartupProblems(), c.Check()} {
-			if !strings.Contains(fmt.Sprint(got), "line 3: hsm.sessions: must be a whole number") {
-				t.Errorf("%s: got %v, want hsm.sessions on line 3 rejected as not a whole number", number, got)
-			}
-		}
-	}
-}
-
-func TestFormerlyValidProfileStartsButFailsTheCheck(t *testing.T) {
-	for text, starts := range map[string]bool{
-		"key_wrap: 8\nsessions: 1.5": true, "key_wrap: 8.000": true, "key_wrap: 8\n---\nname: y": true,
-		"key_wrap: 010": true, "key_wrap: 8\nkeyz: full": false, "key_wrap: 8\nkeys: half": false,
+func TestMalformedProfileIsRejected(t *testing.T) {
+	for text, want := range map[string]string{
+		"sessions: 1.5":        "line 2: sessions: must be a whole number",
+		"key_wrap: 8.000":      "line 2: key_wrap: 8.000 is ambiguous",
+		"---\nname: y":         "line 3: unexpected second YAML document",
+		"key_wrap: 010":        "line 2: key_wrap: a leading zero",
+		"hmac_key_gen: '0350'": "line 2: hmac_key_gen: a leading zero",
 	} {
 		path := filepath.Join(t.TempDir(), "profile.yaml")
 		if err := os.WriteFile(path, []byte("name: x\n"+text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		c := parse(t, "hsm: {profile: "+path+"}\n")
-		if p, err := c.HSM.loadProfile(); (err == nil) != starts || starts && p.KeyWrap != 8 {
-			t.Errorf("profile %q: got %v, %v, want loaded with key_wrap 8: %t", text, p, err, starts)
+		if _, err := c.HSM.loadProfile(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
-		logged := strings.Contains(fmt.Sprint(c.StartupProblems()), "hsm.profile")
-		if err := c.Check(); logged != starts || !hasProblem(err, "hsm.profile") {
-			t.Errorf("%q: logged %v, check: %v", text, logged, err)
+		if err := c.Check(); !hasProblem(err, "hsm.profile") {
+			t.Errorf("%q: the check returned %v, want a problem in hsm.profile", text, err)
 		}
 	}
 }

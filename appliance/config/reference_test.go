@@ -30,9 +30,12 @@ A node reads one YAML file, given with ´--config FILE´. Unknown keys are error
   ´cryptoserved config show FILE´ prints each effective value and its source. Set a key to ´""´ or ´[]´ to clear a saved
   value; a key without a value overrides nothing.
 - **Strings** keep their literal text, even ´0012´ or ´yes´. An unquoted ´null´ or ´~´ leaves an optional setting unset.
+- **Syntax:** the file is one YAML document, and a comment needs a space before its ´#´. A node does not start with a
+  file that it cannot read completely; the error gives the line.
 - **Reload:** ´systemctl reload cryptoserve´ (SIGHUP) applies the keys marked "yes". If any other key has changed, the
   reload applies nothing and the node must be restarted.
-- **Integers** are decimal, even ´030´, unless they start with ´0x´; ´1.000´ is an error. **Durations** have the unit ´d´, ´h´, ´m´ (minutes) or ´s´, such as ´400d´ or ´1h30m´.
+- **Integers** are decimal, even ´030´, unless they start with ´0x´; ´8.5´ and ´1.000´ are errors.
+- **Durations** have the unit ´d´, ´h´, ´m´ (minutes) or ´s´, such as ´400d´ or ´1h30m´.
 - A **secret file** contains a single line and may be [readable by its owner and group](../operate/tls.md#secret-files) only.
 - ´[]´ in a key stands for each entry of a list.
 `

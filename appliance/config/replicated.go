@@ -207,7 +207,7 @@ func (c *Config) decodeCluster(values clustersettings.Values) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	document, err := yamlfile.Parse(raw)
+	document, err := yamlfile.ParseJSON(raw)
 	if err == nil {
 		document.NullIsText = func(string) bool { return false }
 		err = document.Decode(&next)

@@ -7,12 +7,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	"github.com/miekg/pkcs11"
+	"go.yaml.in/yaml/v4"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/fault"
@@ -160,11 +162,25 @@ func ParseTable(text []byte) (Table, error) {
 	return rows, nil
 }
 
+var (
+	// constantKeys lists the fields that hold a PKCS#11 constant.
+	constantKeys = []string{"key_wrap", "hmac_key_type", "hmac_key_gen", "public_value_attribute"}
+	// leadingZero matches a number that could be meant as octal, decimal or hex.
+	leadingZero = regexp.MustCompile(`^\+?0[\d_]`)
+)
+
 func decode(text []byte, into any) error {
 	document, err := yamlfile.Parse(text)
 	if err != nil {
 		return err
 	}
+
+	for _, key := range constantKeys {
+		if constant, _ := document.Scalar(key); leadingZero.MatchString(constant) {
+			return document.Errorf(key, "a leading zero makes a PKCS#11 constant ambiguous; write it in hex, such as 0x210B")
+		}
+	}
+
 	document.NullIsText = func(string) bool { return false }
 	return document.Decode(into)
 }
@@ -199,8 +215,19 @@ func Parse(text []byte) (*Profile, error) {
 
 // String returns the profile as YAML that Parse accepts.
 func (p *Profile) String() string {
-	hex := yaml.CustomMarshaler(func(constant uint) ([]byte, error) { return fmt.Appendf(nil, "0x%X", constant), nil })
-	text, err := yaml.MarshalWithOptions(p, yaml.IndentSequence(true), hex)
+	var mapping yaml.Node
+	if err := mapping.Dump(p, yaml.WithQuotePreference(yaml.QuoteDouble)); err != nil {
+		return err.Error() // unreachable: every field can be marshaled
+	}
+
+	for pair := range slices.Chunk(mapping.Content, 2) {
+		key, value := pair[0], pair[1]
+		if number, err := strconv.ParseUint(value.Value, 10, 64); err == nil && slices.Contains(constantKeys, key.Value) {
+			value.Value = fmt.Sprintf("0x%X", number)
+		}
+	}
+
+	text, err := yamlfile.Marshal(&mapping, yaml.WithCompactSeqIndent(false))
 	if err != nil {
 		return err.Error() // unreachable: every field can be marshaled
 	}

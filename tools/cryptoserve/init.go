@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
 
 	"cryptoserve/api/client"
 	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/yamlfile"
 )
 
 // setupTimeout limits each step of the initial setup that generates no keys.
@@ -99,11 +99,9 @@ func (a *app) initNode(ctx context.Context, node *newNode, answers, out, outDir 
 	if err != nil {
 		return err
 	}
-	var typed []byte
+	var typed string
 	if answers == "" { // save the typed answers in the setup record
-		if typed, err = yaml.Marshal(in); err != nil {
-			return err
-		}
+		typed = yamlfile.Format(in)
 	}
 
 	a.files.add(statPath(in.Custodians), otherInput, "the custodian ceremony")
@@ -127,7 +125,7 @@ func (a *app) initNode(ctx context.Context, node *newNode, answers, out, outDir 
 			return a.setupFile.locate(err)
 		}
 	}
-	made, err := provision(ctx, node, in, string(typed), output)
+	made, err := provision(ctx, node, in, typed, output)
 	if err != nil {
 		return a.setupFile.locate(err)
 	}

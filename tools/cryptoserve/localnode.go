@@ -40,10 +40,7 @@ func setupPathOf(ctx context.Context, configFile string) string {
 		return defaultSetupPath
 	}
 	config, err := yamlfile.Parse(text)
-	if err != nil {
-		config = yamlfile.ParseFormer(text) // the node may still run with this file
-	}
-	if config == nil || !config.Has("data_dir") {
+	if err != nil || !config.Has("data_dir") {
 		return defaultSetupPath
 	}
 	dataDir, _ := config.Scalar("data_dir")

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/goccy/go-yaml"
-
 	"cryptoserve/api/client"
 	"cryptoserve/api/interview"
 	"cryptoserve/api/wire"
@@ -46,12 +44,9 @@ func TestInterview(t *testing.T) {
 		t.Errorf("asked %d times:\n%s", n, &screen)
 	}
 
-	answers, err := yaml.Marshal(in)
-	if err != nil {
-		t.Fatal(err)
-	}
+	answers := yamlfile.Format(in)
 	var record bytes.Buffer
-	if err := writeRecord(&record, &wire.FirstRunRecord{Owners: []wire.FirstOwner{{Name: "alice"}}, Shares: []string{"one\n", "two\n"}}, string(answers)); err != nil {
+	if err := writeRecord(&record, &wire.FirstRunRecord{Owners: []wire.FirstOwner{{Name: "alice"}}, Shares: []string{"one\n", "two\n"}}, answers); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.HasSuffix(record.String(), "\f\none\n\f\ntwo\n") {

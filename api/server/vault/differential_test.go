@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v4"
 
 	"cryptoserve/api/server"
 	"cryptoserve/api/server/vault"
@@ -36,7 +36,7 @@ type difference struct {
 }
 
 func readDifferences(t *testing.T) (list []difference) {
-	if err := yaml.UnmarshalWithOptions(must(os.ReadFile(differencesFile)), &list, yaml.Strict()); err != nil {
+	if err := yaml.Load(must(os.ReadFile(differencesFile)), &list, yaml.WithKnownFields()); err != nil {
 		t.Fatal(err)
 	}
 	return list

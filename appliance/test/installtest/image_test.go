@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v4"
 )
 
 // TestImage unpacks the OCI image, and runs the job of the manual's pipeline against what the image runs by itself.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v4"
 
 	"cryptoserve/tools/dev/testenv"
 )
@@ -51,7 +51,7 @@ func TestConsoleEveryForm(t *testing.T) {
 	source, err := os.ReadFile("testdata/forms.yaml")
 	noError(t, err)
 	var cases []formCase
-	noError(t, yaml.UnmarshalWithOptions(source, &cases, yaml.Strict()))
+	noError(t, yaml.Load(source, &cases, yaml.WithKnownFields()))
 
 	r := newFormRun(t)
 	for i := range cases {

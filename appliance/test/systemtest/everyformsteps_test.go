@@ -19,10 +19,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	"github.com/ovh/kmip-go"
 	"github.com/ovh/kmip-go/payloads"
 	"github.com/ovh/kmip-go/ttlv"
+	"go.yaml.in/yaml/v4"
 
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml/token"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -18,7 +17,6 @@ var (
 
 // converter converts the parser's trees for one file.
 type converter struct {
-	source  *source
 	anchors map[*yaml.Node]*node // complete values only, so that none can contain itself
 	merged  int                  // mappings and entries that merge keys have visited
 }
@@ -40,7 +38,7 @@ func (c *converter) convert(from *yaml.Node) (out *node, err error) {
 	case yaml.SequenceNode:
 		out, err = c.list(from)
 	default:
-		out, err = c.scalar(from)
+		out, err = convertScalar(from)
 	}
 	if err != nil {
 		return nil, err
@@ -52,8 +50,8 @@ func (c *converter) convert(from *yaml.Node) (out *node, err error) {
 	return out, nil
 }
 
-func (c *converter) scalar(from *yaml.Node) (*node, error) {
-	text := c.source.scalarText(from)
+func convertScalar(from *yaml.Node) (*node, error) {
+	text := from.Value
 	if first, rest, _ := strings.Cut(text, "\n"); rest == "" && from.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 {
 		text = first // a block that yields one line is a way to write a long value, not a line break
 	}
@@ -66,18 +64,25 @@ func (c *converter) scalar(from *yaml.Node) (*node, error) {
 	return &node{text: text, value: plainValue(text)}, nil
 }
 
-// plainValue interprets an unquoted scalar as earlier releases did. Decode reads numbers from their text instead.
+// plainValue interprets an unquoted scalar as a general YAML decoder does. Decode reads numbers from their text instead.
 func plainValue(text string) any {
-	switch text {
-	case "", "~", "null", "Null", "NULL":
-		return nil
-	case "true", "True", "TRUE":
-		return true
-	case "false", "False", "FALSE":
-		return false
+	var value any
+	if err := (&yaml.Node{Kind: yaml.ScalarNode, Value: text}).Decode(&value); err != nil {
+		return text
 	}
-	if number := token.ToNumber(text); number != nil {
-		return number.Value
+
+	switch value := value.(type) {
+	case nil, bool, int64, uint64:
+		return value
+	case int:
+		if value < 0 {
+			return int64(value)
+		}
+		return uint64(value)
+	case float64:
+		if strings.Contains(text, ".") { // not an integer that is too long for 64 bits
+			return value
+		}
 	}
 	return text
 }

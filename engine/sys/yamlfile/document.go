@@ -59,10 +59,9 @@ type Document struct {
 	// NullIsText reports whether an unquoted null or ~ at the key is text instead of an absent value. If it is nil,
 	// these words are text wherever the destination is a string.
 	NullIsText func(key string) bool
-	// DropFractions makes Decode read a number such as 8.5 into an integer as 8, instead of rejecting it.
-	DropFractions bool
-	// AllowAmbiguous makes Decode read 100.000 as 100. It is for stored values, which an earlier release has accepted.
-	AllowAmbiguous bool
+	// Lenient makes Decode read 8.5 into an integer as 8, and 100.000 as 100, instead of rejecting them. It is for stored
+	// values, which an earlier release has accepted.
+	Lenient bool
 
 	root  *node
 	keys  []string // in file order
@@ -109,23 +108,32 @@ func ParseAll(data []byte) ([]*Document, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	return parseDocuments(text)
+}
+
+// ParseJSON parses JSON that a program wrote. Unlike a file, it may contain any character.
+func ParseJSON(text []byte) (*Document, error) {
+	documents, err := parseDocuments(text)
+	if err != nil {
+		return nil, err
+	}
+	return documents[0], nil
+}
+
+// parseDocuments parses, converts and indexes UTF-8 text.
+func parseDocuments(text []byte) (documents []*Document, err error) {
 	if err := checkSize(text); err != nil {
 		return nil, err
 	}
-	s := newSource(text)
-	roots, err := s.parse()
+	roots, err := parse(text)
 	if err != nil {
 		return nil, err
 	}
 	if len(roots) == 0 {
 		return nil, ErrEmpty
 	}
-	return s.documents(roots)
-}
 
-// documents converts and indexes the parser's trees.
-func (s *source) documents(roots []*yaml.Node) (documents []*Document, err error) {
-	c := converter{source: s, anchors: map[*yaml.Node]*node{}}
+	c := converter{anchors: map[*yaml.Node]*node{}}
 	var size expansion
 	for _, from := range roots {
 		root, err := c.convert(from)

@@ -20,9 +20,6 @@ var (
 	errManyValues = fmt.Errorf("the document has more than %d values; use fewer aliases", MaxValues)
 )
 
-// maxUnparsable limits the placeholders of a source, which are up to 50 times as long as the text that they replace.
-const maxUnparsable = 1 << 17
-
 // checkSize rejects text that would exhaust memory before its values could be counted: the parser allocates several
 // hundred bytes for each. It counts the marks that can start a value, even in strings and comments.
 func checkSize(text []byte) error {
@@ -34,9 +31,6 @@ func checkSize(text []byte) error {
 	}
 	if count("\n", ",", "[", "{", "- ", "? ")-count(",\n", "[\n", "{\n") > MaxValues {
 		return &Error{Err: fmt.Errorf("the file has more than %d lines and values; check the path, or split it", MaxValues)}
-	}
-	if len(unparsable.FindAllIndex(text, maxUnparsable)) == maxUnparsable {
-		return &Error{Err: errors.New("the file has too many control characters or escapes; check the path")}
 	}
 	return nil
 }

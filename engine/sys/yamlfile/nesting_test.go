@@ -66,14 +66,10 @@ func TestMergesAreLimitedDuringConversion(t *testing.T) {
 	}
 }
 
-// Each text ends with a syntax error, which only the parser would report.
+// The text ends with a syntax error, which only the parser would report.
 func TestOversizedTextIsRejectedBeforeParsing(t *testing.T) {
-	for want, text := range map[string]string{
-		"lines and values":   "[" + strings.Repeat("a,", MaxValues),
-		"control characters": strings.Repeat("\x00", maxUnparsable) + ": [",
-	} {
-		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want an error about %s", err, want)
-		}
+	_, err := Parse([]byte("[" + strings.Repeat("a,", MaxValues)))
+	if !strings.Contains(fmt.Sprint(err), "lines and values") {
+		t.Errorf("got %v, want an error about the number of values", err)
 	}
 }

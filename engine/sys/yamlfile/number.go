@@ -20,7 +20,7 @@ var (
 const maxNumberLength = 100
 
 func (d *Document) checkUnambiguous(text string) error {
-	if !d.AllowAmbiguous && grouped.MatchString(text) {
+	if !d.Lenient && grouped.MatchString(text) {
 		return fmt.Errorf("%s is ambiguous; write a whole number without a period, such as %s", text, strings.Replace(text, ".", "", 1))
 	}
 	return nil
@@ -35,7 +35,7 @@ func (d *Document) setInteger(n *node, to reflect.Value) error {
 		}
 		exact, _ = new(big.Rat).SetString(text) // unlike big.Int, it does not read 030 as octal
 	}
-	if exact == nil || !exact.IsInt() && !d.DropFractions {
+	if exact == nil || !exact.IsInt() && !d.Lenient {
 		return errors.New("must be a whole number without a unit or separators")
 	}
 	switch i := new(big.Int).Quo(exact.Num(), exact.Denom()); {

@@ -11,20 +11,19 @@ import (
 
 func TestTextIsReadAsWritten(t *testing.T) {
 	for text, want := range map[string]string{
-		"label: a\tb":                           "a\tb",
-		"---\n# nothing\n---\n---\nlabel: a\n":  "a",
-		"label: >\n  a\n  b\n":                  "a b",
-		"label: |\n  a\n  b\n":                  "a\nb\n",
-		`label: "a\n"`:                          "a\n",
-		"x-shared: {b: &b a}\nlabel: *b":        "a",
-		`{"label": "\ud83d\ude00\/"}`:           "\U0001F600/",
-		`label: '\ud83d\ude00'`:                 `\ud83d\ude00`,
-		`label: "\\ud83d\\ude00"`:               `\ud83d\ude00`,
-		"label: \"a\u0085\u2028 b\"":            "a\u0085\u2028 b",
-		"label: a # b\x0c\u0090c\u2028count: 1": "a",
-		"label: 'é'#b":                          "é",
-		"{label:a}":                             "a",
-		"{\n\t\"label\": \"a\"\n}\n\t\n":        "a",
+		"label: a\tb":                          "a\tb",
+		"---\n# nothing\n---\n---\nlabel: a\n": "a",
+		"label: >\n  a\n  b\n":                 "a b",
+		"label: |\n  a\n  b\n":                 "a\nb\n",
+		`label: "a\n"`:                         "a\n",
+		"x-shared: {b: &b a}\nlabel: *b":       "a",
+		`{"label": "\ud83d\ude00\/"}`:          "\U0001F600/",
+		`label: '\ud83d\ude00'`:                `\ud83d\ude00`,
+		`label: "\\ud83d\\ude00"`:              `\ud83d\ude00`,
+		"{\"label\": \"a\u0085\u2028 \x7f\"}":  "a\u0085\u2028 \x7f",
+		"{\"label\": \"a: \u00a0b\"}":          "a: \u00a0b",
+		"{label:a}":                            "a",
+		"{\n\t\"label\": \"a\"\n}\n\t\n":       "a",
 	} {
 		var got sample
 		if err := read(text, &got); err != nil || !reflect.DeepEqual(got, sample{Label: want}) {
@@ -39,6 +38,7 @@ func TestUnusedInputIsRejectedOnItsLine(t *testing.T) {
 		"\nx-label: a": 2, "\nlabel: &s3cret": 2, "\nlabel: *s3cret": 2, "\nlabel: ! a": 2, "\nfree: {{a}}": 2,
 		"\nfree: &a [*a]": 2, "label: 'a\ncount: 1\n": 1, "label: a\ncount\non: no": 2, "\nkeep: 1.095d": 2,
 		"<<: {label: a}\n<<: {label: b}": 2, strings.Repeat("[", 20000): 1,
+		"\nlabel: a # b\u2028count: 1": 2, "\nlabel: s3cret\x01": 2, "\nlabel: 's3cret'#b": 2,
 	} {
 		err := read(text, new(sample))
 		if e, ok := errors.AsType[*Error](err); !ok || e.Line != line || strings.Contains(err.Error(), "s3cret") {

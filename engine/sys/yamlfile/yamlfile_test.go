@@ -66,13 +66,13 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-func TestDropFractions(t *testing.T) {
+func TestLenientDropsFractions(t *testing.T) {
 	for text, want := range map[string]uint8{"8.9": 8, "NaN": 0, "256.5": 0} { // 0: rejected
 		d, err := Parse([]byte("count: " + text))
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.DropFractions = true
+		d.Lenient = true
 		var got sample
 		if err := d.Decode(&got); got.Count != want || (err == nil) != (want != 0) {
 			t.Errorf("%s: got %d, %v, want %d, with an error only for 0", text, got.Count, err, want)

@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"iter"
 	"os"
+	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v4"
 )
 
 // node is a YAML value in an OpenAPI document. Mappings keep their key order, which determines the order of the
@@ -24,34 +25,32 @@ func loadDocument(path string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	var value any
-	if err := yaml.UnmarshalWithOptions(text, &value, yaml.UseOrderedMap()); err != nil {
+	var document yaml.Node
+	if err := yaml.Load(text, &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return newNode(value, nil), nil
+	return newNode(document.Content[0], nil), nil
 }
 
-func newNode(value any, root *node) *node {
+func newNode(from *yaml.Node, root *node) *node {
 	n := &node{root: root}
 	if root == nil {
 		n.root = n
 	}
-	switch value := value.(type) {
-	case yaml.MapSlice:
+	switch from.Kind {
+	case yaml.MappingNode:
 		n.members = map[string]*node{}
-		for _, member := range value {
-			key := fmt.Sprint(member.Key)
-			if n.members[key] == nil { // a YAML merge key (<<) may have added it already
-				n.keys = append(n.keys, key)
-			}
-			n.members[key] = newNode(member.Value, n.root)
+		for pair := range slices.Chunk(from.Content, 2) {
+			key := pair[0].Value
+			n.keys = append(n.keys, key)
+			n.members[key] = newNode(pair[1], n.root)
 		}
-	case []any:
-		for _, item := range value {
+	case yaml.SequenceNode:
+		for _, item := range from.Content {
 			n.items = append(n.items, newNode(item, n.root))
 		}
 	default:
-		n.text = fmt.Sprint(value)
+		n.text = from.Value
 	}
 	return n
 }

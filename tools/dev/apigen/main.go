@@ -12,7 +12,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v4"
 )
 
 // Paths relative to the api directory.
@@ -91,7 +91,7 @@ func readOverrides(dir, name string, into any) error {
 	if err != nil {
 		return err
 	}
-	if err := yaml.UnmarshalWithOptions(text, into, yaml.Strict()); err != nil {
+	if err := yaml.Load(text, into, yaml.WithKnownFields()); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil

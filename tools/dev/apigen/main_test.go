@@ -120,7 +120,7 @@ func TestMistakesAreReported(t *testing.T) {
 		{methodOverrides, "skip: [gone]", "unknown operation gone"},
 		{methodOverrides, "methods: {paintWidget: {arguments: [gone]}}", "request body lacks gone"},
 		{methodOverrides, "methods: {paintWidget: {result: gone}}", "response lacks gone"},
-		{methodOverrides, "misspelled: 1", "unknown field"},
+		{methodOverrides, "misspelled: 1", "field misspelled not found"},
 	} {
 		_, err := generateWidgets(t, map[string]string{c.file: c.text})
 		if err == nil || !strings.Contains(err.Error(), c.want) {
