@@ -89,11 +89,7 @@ func fingerprintOfWhole(_ context.Context, input *inputSource) (audit.Fingerprin
 		return id.Fingerprint, nil
 	}
 
-	text, err := userfile.Reader(bytes.NewReader(input.head)) // PowerShell writes UTF-16
-	if err != nil {
-		return audit.Fingerprint{}, err
-	}
-	converted, err := io.ReadAll(text)
+	converted, err := io.ReadAll(userfile.Reader(bytes.NewReader(input.head))) // PowerShell writes UTF-16
 	if err != nil {
 		return audit.Fingerprint{}, err
 	}

@@ -76,7 +76,7 @@ the operators of the nodes cannot rewrite a log together.`,
 	return cmd
 }
 
-// trustPolicyBytes limits a trust policy file. It allows for the largest policy in UTF-32.
+// trustPolicyBytes limits a trust policy file. It allows for the largest policy in UTF-16.
 const trustPolicyBytes = 4 << 20
 
 // readTrustPolicy reads a trust policy file, and undoes the encoding and line endings that an editor or shell may have
@@ -92,7 +92,7 @@ func readTrustPolicy(name string) ([]byte, error) {
 	return append([]byte{}, data...), nil
 }
 
-// proofBytes limits a proof file. It allows for the largest proof in UTF-32.
+// proofBytes limits a proof file. It allows for the largest proof in UTF-16.
 const proofBytes = 4 << 20
 
 var trailingSpace = regexp.MustCompile(`(?m)[ \t]+$`)

@@ -24,13 +24,9 @@ func (a *app) readCiphertextTable(ctx context.Context, name string) (*evidence.C
 	defer source.close()
 
 	text, err := source.reader()
-	if err == nil {
-		text, err = userfile.Reader(text)
-	}
-
 	var table *evidence.Ciphertexts
 	if err == nil {
-		table, err = parseCiphertextTable(text)
+		table, err = parseCiphertextTable(userfile.Reader(text))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", inputName(name), withoutPath(err))

@@ -72,10 +72,7 @@ func scanBatches(
 	ctx context.Context, in io.Reader, name string, bar *progressBar, handle func(first int, group [][]byte) error,
 ) error {
 	defer bar.finish()
-	text, err := userfile.Reader(&contextReader{ctx: ctx, r: io.TeeReader(in, bar)})
-	if err != nil {
-		return fmt.Errorf("read %s: %w", name, err)
-	}
+	text := userfile.Reader(&contextReader{ctx: ctx, r: io.TeeReader(in, bar)})
 	scanner := bufio.NewScanner(text)
 	scanner.Buffer(make([]byte, 0, 64<<10), streamLineBytes)
 	scanner.Split(splitBatchLines())

@@ -22,6 +22,7 @@ func TestRawKey(t *testing.T) {
 	for text, encoding := range map[string]keyEncoding{
 		"fb00fe30313233343536373839616263\n":                        "hex",
 		"\ufeff0xFB00FE30313233343536373839616263\r\n":              "hex",
+		"fb\u00a000\u00a0fe30313233343536373839616263\u00a0":        "hex",
 		"fb:00:fe:30:31:32:33:34:\n35:36:37:38:39:61:62:63":         "hex",
 		"-----BEGIN KEY-----\n" + encoded + "\n-----END KEY-----\n": "pem",
 		encoded + "\n": "base64", base64.RawURLEncoding.EncodeToString([]byte(key)): "base64",

@@ -152,10 +152,7 @@ func (m *inputSource) reader() (io.Reader, error) {
 // textStream returns a decoding reader if the input is a ciphertext in base64 or a column value, and nil otherwise.
 func (m *inputSource) textStream() (io.Reader, error) {
 	head := m.head[:min(len(m.head), headBytes)]
-	beginning, err := userfile.Reader(bytes.NewReader(head))
-	if err != nil {
-		return nil, err
-	}
+	beginning := userfile.Reader(bytes.NewReader(head))
 	first := make([]byte, headBytes)
 	n, _ := io.ReadFull(beginning, first) // head is truncated, so an error is expected
 	if !cipherform.IsText(first[:n]) {
@@ -165,10 +162,7 @@ func (m *inputSource) textStream() (io.Reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the input: %w", err)
 	}
-	if text, err = userfile.Reader(text); err != nil {
-		return nil, err
-	}
-	return cipherform.NewReader(text)
+	return cipherform.NewReader(userfile.Reader(text))
 }
 
 func (m *inputSource) close() {

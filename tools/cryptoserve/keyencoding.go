@@ -27,7 +27,7 @@ func (e *keyEncoding) register(cmd *cobra.Command) {
 }
 
 var (
-	hexText    = regexp.MustCompile(`^[\s"]*(?:0[xX])?((?:[[:xdigit:]]{2}[:\s]*)+)[\s"]*$`)
+	hexText    = regexp.MustCompile(`^[\s\pZ"]*(?:0[xX])?((?:[[:xdigit:]]{2}[:\s\pZ]*)+)[\s\pZ"]*$`)
 	base64Text = regexp.MustCompile(`^[\s"]*(?:[\w+/-]{16,}\s+)*[\w+/-]*={0,2}[\s"]*$`)
 	asciiText  = regexp.MustCompile(`^[ -~\s]+$`)
 	// encodedKey matches a key within other text: hex, a list of bytes as in source code, or padded base64.
@@ -61,7 +61,7 @@ func (e keyEncoding) decode(data []byte) ([]byte, error) {
 	case "hex":
 		text, _ := userfile.Text(data) // nil for binary data
 		if m := hexText.FindSubmatch(text); m != nil {
-			digits := slices.DeleteFunc(bytes.Clone(m[1]), func(c byte) bool { return c == ':' || c <= ' ' })
+			digits := slices.DeleteFunc(bytes.Clone(m[1]), func(c byte) bool { return c == ':' || c <= ' ' || c > '~' })
 			defer clear(digits)
 			return hex.AppendDecode(nil, digits)
 		}
@@ -108,7 +108,11 @@ func (e keyEncoding) checkText(data []byte) error {
 		return usagef("the file looks like %[1]s text; add --encoding %[1]s to decode it, or %[2]s", guess, useExactBytes)
 	}
 
-	unterminated := bytes.TrimRight(text, "\x00")
+	unterminated := bytes.TrimRight(data, "\x00")
+	if bytes.Contains(unterminated, []byte{0}) && asciiText.Match(bytes.ReplaceAll(data, []byte{0}, nil)) {
+		return usagef("the file is text with NUL bytes; save it as UTF-8, or add %s", useExactBytes)
+	}
+
 	isEncodedCString := asciiText.Match(unterminated) && encodedKey.Match(unterminated)
 	isText := asciiText.Match(text) || isPrintableUTF8(data) || isLatin1Line(data) || isEncodedCString
 	if !isText {
@@ -122,7 +126,7 @@ func (e keyEncoding) checkText(data []byte) error {
 		return usagef(`the file is JSON; %s (for a JWK, its "k" field is base64), or add %s`, extract, useExactBytes)
 	case pythonBytes.Match(trimmed):
 		return usagef("the file is a Python bytes literal; %s, or add %s", extract, useExactBytes)
-	case encodedKey.Match(text):
+	case isEncodedCString || encodedKey.Match(text):
 		return usagef("the file is text that contains hex or base64; %s, or add %s", extract, useExactBytes)
 	case bytes.Contains(trimmed, []byte("\n")):
 		return usagef("the file has several lines of text; %s, or add %s", extract, useExactBytes)

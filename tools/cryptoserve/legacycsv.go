@@ -9,14 +9,20 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"cryptoserve/engine/sys/userfile"
 )
 
 // csvRows yields the rows of a CSV file by their lowercase column names. It accepts what spreadsheets and database
-// tools write: commas, semicolons or tabs, any line ending, empty rows, and spaces around values.
+// tools write: commas, semicolons or tabs, LF or CRLF, empty rows, and spaces around values.
 func csvRows(text io.Reader) iter.Seq2[map[string]string, error] {
 	return func(yield func(map[string]string, error) bool) {
 		lines := newCSVReader(text)
 		columns, err := nextCSVRecord(lines)
+		if strings.Contains(strings.Join(columns, ""), "\r") { // the whole file would pass for a header
+			err = errors.New("the lines end with CR; save the file with LF or CRLF line endings")
+		}
+
 		for err == nil {
 			var values map[string]string
 			if values, err = nextCSVRow(lines, columns); err == nil && !yield(values, nil) {
@@ -30,9 +36,9 @@ func csvRows(text io.Reader) iter.Seq2[map[string]string, error] {
 	}
 }
 
-// newCSVReader returns a reader for commas, semicolons or tabs, and any line ending.
+// newCSVReader returns a reader for commas, semicolons or tabs.
 func newCSVReader(text io.Reader) *csv.Reader {
-	in := bufio.NewReader(&newlineReader{text: text})
+	in := bufio.NewReader(text)
 	lines := csv.NewReader(in)
 	lines.Comma = csvSeparator(in)
 	lines.FieldsPerRecord = -1
@@ -55,6 +61,11 @@ func nextCSVRecord(lines *csv.Reader) ([]string, error) {
 	for {
 		record, err := lines.Read()
 		if err != nil {
+			return nil, err
+		}
+
+		line, _ := lines.FieldPos(0)
+		if err := userfile.CheckText([]byte(strings.Join(record, ",")), line); err != nil {
 			return nil, err
 		}
 
@@ -84,26 +95,4 @@ func nextCSVRow(lines *csv.Reader, columns []string) (map[string]string, error) 
 		values[strings.ToLower(name)] = strings.Clone(record[i]) // a retained value must not keep the whole line in memory
 	}
 	return values, nil
-}
-
-// newlineReader converts CR and CR LF line endings to LF.
-type newlineReader struct {
-	text    io.Reader
-	afterCR bool
-}
-
-func (r *newlineReader) Read(p []byte) (int, error) {
-	n, err := r.text.Read(p)
-
-	out := p[:0]
-	for _, b := range p[:n] {
-		switch {
-		case b == '\r':
-			out = append(out, '\n')
-		case b != '\n' || !r.afterCR:
-			out = append(out, b)
-		}
-		r.afterCR = b == '\r'
-	}
-	return len(out), err
 }

@@ -37,8 +37,10 @@ func TestLegacyCSVForms(t *testing.T) {
 		"semicolons":               replaced(",", ";"),
 		"tabs":                     replaced(",", "\t"),
 		"tabs after a blank line":  "\n" + replaced(",", "\t"),
-		"CR":                       replaced("\n", "\r"),
 		"CR LF":                    replaced("\n", "\r\n"),
+		"a byte-order mark":        "\ufeff" + plain,
+		"UTF-16":                   "\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00",
+		"no-break spaces":          replaced(",", "\u00a0,\u00a0"),
 		"lines of spaces":          replaced("\n", "\n  \n"),
 		"rows of separators":       ",,,,\n" + replaced("\n", "\n,,,,\n"),
 		"spaces after separators":  replaced(",cards", `, "cards"`, ",", ", "),
@@ -69,5 +71,17 @@ func TestLegacyCSVStartsWithTheHeader(t *testing.T) {
 	_, err := readLegacyVersions(t, "Exported keys,,,\nid,tenant_id,context,version\nk1,t,cards,1\n")
 	if err == nil || !strings.Contains(err.Error(), "above the header") {
 		t.Errorf("got %v, want an error about the title", err)
+	}
+}
+
+func TestLegacyCSVRejectsOtherEncodings(t *testing.T) {
+	for text, want := range map[string]string{
+		"id,tenant_id,context,version\rk1,t,cards,1\r":     "end with CR",
+		"id,tenant_id,context,version\nk1,t,z\xfcrich,1\n": "line 2, byte 7: the text is not UTF-8",
+		"i\x00d\x00\n\x00": "line 1, byte 2: the text is not UTF-8",
+	} {
+		if _, err := readLegacyVersions(t, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %s", text, err, want)
+		}
 	}
 }

@@ -31,11 +31,7 @@ func legacyRows(ctx context.Context, name string, visit func(legacyRow) error) e
 		return err
 	}
 	defer func() { _ = file.Close() }() // read-only
-	text, err := userfile.Reader(file)
-	if err != nil {
-		return err
-	}
-	rows := &rowReader{visit: visit, text: text}
+	rows := &rowReader{visit: visit, text: userfile.Reader(file)}
 	in := bufio.NewReader(rows)
 	switch first, err := peekNonSpace(in); {
 	case errors.Is(err, io.EOF):

@@ -155,11 +155,7 @@ func (r *rewrapJob) binary(ctx context.Context, input *inputSource, src io.Reade
 // longLine rewraps the first line of src in bounded memory if it is a large ciphertext, as 'encrypt' prints it. It
 // returns the remaining input, in which such a line is empty.
 func (r *rewrapJob) longLine(ctx context.Context, src io.Reader) (io.Reader, error) {
-	decoded, err := userfile.Reader(&contextReader{ctx: ctx, r: src})
-	if err != nil {
-		return nil, err
-	}
-
+	decoded := userfile.Reader(&contextReader{ctx: ctx, r: src})
 	text := bufio.NewReaderSize(decoded, inputBytes)
 	encoded, wrapped, err := longCiphertext(text)
 	if encoded == nil {

@@ -178,11 +178,7 @@ func (o *changesOptions) readFile(
 		return "", fmt.Errorf("%s: %w", name, err)
 	}
 	defer func() { _ = file.Close() }() // read-only
-	text, err := userfile.Reader(file)
-	if err == nil {
-		err = log.ReadJSON(text)
-	}
-	if err != nil {
+	if err := log.ReadJSON(userfile.Reader(file)); err != nil {
 		return "", fmt.Errorf("%s: %w; name a file from export-archive, or an archive or export directory", name, err)
 	}
 	if !log.ReachesPoint() {

@@ -12,7 +12,7 @@ import (
 
 func TestReadPIN(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pin")
-	for text, want := range map[string]string{"12 34": "12 34", "1234\n": "1234", "1234\r\n": "1234", "\ufeff1234\n\n": "1234", "1\x002\x00\r\x00\n\x00": "12"} {
+	for text, want := range map[string]string{"12 34": "12 34", "1234\n": "1234", "1234\r\n": "1234", "\ufeff1234\n\n": "1234", "\xff\xfe1\x002\x00\r\x00\n\x00": "12"} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

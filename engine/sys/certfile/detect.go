@@ -91,10 +91,7 @@ func asText(data []byte) []byte {
 		return data
 	}
 
-	if noBreakSpace := []byte("\u00a0"); bytes.Contains(text, noBreakSpace) { // left by copying from a web page
-		return bytes.ReplaceAll(text, noBreakSpace, []byte(" "))
-	}
-	return text
+	return bytes.ReplaceAll(text, []byte("\u00a0"), []byte(" ")) // encoding/pem would silently skip such a block
 }
 
 func detectBlock(label string, der []byte) *Format {

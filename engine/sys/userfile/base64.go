@@ -3,6 +3,7 @@ package userfile
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
 
 	"encoding/json/jsontext"
 	"encoding/json/v2"
@@ -51,8 +52,12 @@ func base64Error(line, at int) error {
 // finds.
 func firstField(object []byte, fields []string) ([]byte, error) {
 	var values map[string]jsontext.Value
-	if err := json.Unmarshal(normalizeJSONSpaces(object), &values); err != nil {
-		return nil, &Error{Problem: "the input looks like JSON but is not valid JSON", Hint: "check that the input is complete"}
+	err := json.Unmarshal(object, &values)
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return nil, &Error{
+			Problem: "the input looks like JSON but is not valid JSON: " + syntaxProblem(syntax, object),
+			Hint:    "check that the input is complete",
+		}
 	}
 	for _, name := range fields {
 		if v := values[name]; v.Kind() == '"' {

@@ -3,8 +3,8 @@
 //
 // Each function either normalizes its input or returns an error with the position, the problem and a fix:
 //
-//	Text      UTF-8 with LF line endings and no byte-order mark; decodes UTF-16 and UTF-32
-//	Config    like Text, but treats no-break spaces in YAML syntax as spaces
+//	Text      UTF-8 with LF line endings and no byte-order mark; decodes UTF-16 that has a mark
+//	Config    like Text, but rejects no-break spaces in YAML syntax
 //	JSON      like Text, then strictly decodes into a value
 //	PEM       like Text, with each line trimmed; other data is unchanged
 //	Password  like Text, without trailing line breaks
@@ -13,8 +13,8 @@
 //	Duration  a Go duration, or a number of days such as 400d
 //	Base64    standard or URL-safe base64, optionally line-wrapped
 //
-// Legacy code pages such as Windows-1252 cannot be detected reliably and are rejected. Data to be encrypted or signed
-// is binary and is never normalized. Errors never quote file contents, except for JSON field names.
+// No encoding is guessed, so legacy code pages such as Windows-1252 are rejected. Data to be encrypted or signed is
+// binary and is never normalized. Errors never quote file contents, except for JSON field names.
 package userfile
 
 import "fmt"

@@ -5,9 +5,18 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 )
 
 const day = 24 * time.Hour
+
+type timeUnit struct {
+	length time.Duration
+	name   string
+}
+
+var units = []timeUnit{{day, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}}
 
 // Duration parses a duration in the syntax of time.ParseDuration, with an optional leading number of days: 400d, 1d12h.
 // A day is 24 hours. Months and years have no unit, because their length varies.
@@ -41,12 +50,19 @@ func Duration(text string) (time.Duration, error) {
 	return hours*24 + more, nil
 }
 
-// DurationText spells out a duration in its largest whole unit, such as "400 days" or "13 minutes".
+// FormatDuration is the inverse of Duration, for values of settings and flags: 400d, 90m.
+func FormatDuration(d time.Duration) string {
+	for _, unit := range units {
+		if d != 0 && d%unit.length == 0 {
+			return fmt.Sprintf("%d%c", d/unit.length, unit.name[0])
+		}
+	}
+	return d.String()
+}
+
+// DurationText spells out a duration exactly, in its largest whole unit, such as "400 days" or "13 minutes".
 func DurationText(d time.Duration) string {
-	for _, unit := range []struct {
-		length time.Duration
-		name   string
-	}{{day, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}, {time.Second, "second"}} {
+	for _, unit := range append(units, timeUnit{time.Second, "second"}) {
 		switch {
 		case d == unit.length:
 			return "1 " + unit.name
@@ -55,4 +71,19 @@ func DurationText(d time.Duration) string {
 		}
 	}
 	return d.String()
+}
+
+// roundedUnits ends at days, because expiries and retention periods are set in days.
+var roundedUnits = []humanize.RelTimeMagnitude{
+	{D: time.Minute, Format: "<1 minute"},
+	{D: 2 * time.Minute, Format: "1 minute"},
+	{D: 2 * time.Hour, Format: "%d minutes", DivBy: time.Minute},
+	{D: 2 * day, Format: "%d hours", DivBy: time.Hour},
+	{D: math.MaxInt64, Format: "%d days", DivBy: day},
+}
+
+// RoundedDuration spells out a duration, rounded down to minutes, hours or days. A negative duration counts as zero.
+func RoundedDuration(d time.Duration) string {
+	var start time.Time
+	return humanize.CustomRelTime(start, start.Add(max(d, 0)), "", "", roundedUnits)
 }

@@ -42,10 +42,9 @@ func JSON(data []byte, into any) error {
 
 // JSONLine is like JSON for a fragment that starts at the given line number of a larger file.
 func JSONLine(text []byte, number int, into any) error {
-	if err := checkUTF8(text, number); err != nil {
+	if err := CheckText(text, number); err != nil {
 		return err
 	}
-	text = normalizeJSONSpaces(text)
 	if len(bytes.TrimSpace(text)) == 0 {
 		return &Error{Problem: "the input is empty", Hint: "check that you specified the correct file"}
 	}
@@ -83,6 +82,8 @@ func syntaxProblem(e *jsontext.SyntacticError, text []byte) string {
 	rest := text[min(int(e.ByteOffset), len(text)):]
 	r, _ := utf8.DecodeRune(rest)
 	switch {
+	case r > unicode.MaxASCII && isBlank(r):
+		return "found " + describeRune(r) + "; replace it with a plain space"
 	case len(bytes.TrimSpace(rest)) == 0:
 		return "unexpected end of JSON"
 	case strings.ContainsRune("“”„‟«»‘’'", r):
@@ -93,7 +94,7 @@ func syntaxProblem(e *jsontext.SyntacticError, text []byte) string {
 		return "JSON does not allow comments"
 	case !unicode.IsPrint(r):
 		return fmt.Sprintf("unexpected character U+%04X", r)
-	default:
+	default: // jsontext has no accessor for the message without its prefix
 		return "invalid JSON: " + strings.TrimPrefix(e.Err.Error(), "jsontext: ")
 	}
 }
@@ -140,31 +141,6 @@ func jsonTypeName(t reflect.Type) string {
 	default:
 		return "an integer"
 	}
-}
-
-// normalizeJSONSpaces replaces Unicode spaces outside strings, which JSON does not allow, with ASCII spaces.
-func normalizeJSONSpaces(text []byte) []byte {
-	if !bytes.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII && isBlank(r) }) {
-		return text
-	}
-	out := make([]byte, 0, len(text))
-	quoted, escaped := false, false
-	for _, r := range string(text) {
-		switch {
-		case !quoted && r > unicode.MaxASCII && isBlank(r):
-			// Keep the byte length so that error offsets stay correct.
-			out = append(out, "   "[:utf8.RuneLen(r)]...)
-			continue
-		case escaped:
-			escaped = false
-		case quoted && r == '\\':
-			escaped = true
-		case r == '"':
-			quoted = !quoted
-		}
-		out = utf8.AppendRune(out, r)
-	}
-	return out
 }
 
 // byteOrderMark can appear mid-file after concatenation, where it is treated as a zero-width space.

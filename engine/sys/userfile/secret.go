@@ -53,7 +53,7 @@ func PIN(data []byte) ([]byte, error) {
 		if r == '\n' {
 			return nil, &Error{Line: 2, Problem: "the file has more than one line", Hint: "remove everything except the secret"}
 		}
-		if r != ' ' && !unicode.IsPrint(r) || r == utf8.RuneError {
+		if r != ' ' && !unicode.IsPrint(r) {
 			return nil, &Error{Line: 1, Byte: i + 1, Problem: "found " + describeRune(r) + " in the secret", Hint: "retype the secret"}
 		}
 	}
@@ -71,8 +71,8 @@ func Token(data []byte) (string, error) {
 		return "", err
 	}
 	word := strings.TrimFunc(string(text), isTokenPadding)
-	if kind, rest, found := strings.Cut(word, " "); found && strings.EqualFold(kind, "Bearer") {
-		word = strings.TrimFunc(rest, isTokenPadding)
+	if words := strings.FieldsFunc(word, isBlank); len(words) == 2 && strings.EqualFold(words[0], "Bearer") {
+		word = strings.TrimFunc(words[1], isTokenPadding)
 	}
 	if word == "" {
 		return "", errEmpty
@@ -94,10 +94,8 @@ func describeRune(r rune) string {
 		return "a tab"
 	case '\n':
 		return "a line break"
-	case '\u00A0':
+	case '\u00A0', '\u2007', '\u202F':
 		return "a no-break space"
-	case utf8.RuneError:
-		return "a replacement character from a failed encoding conversion"
 	}
 	return fmt.Sprintf("the invisible character U+%04X", r)
 }

@@ -9,9 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
 
 	"cryptoserve/engine/sys/userfile"
 )
@@ -26,12 +24,8 @@ func saved(t *testing.T, text string) map[string][]byte {
 		"CR":                     []byte(strings.ReplaceAll(text, "\n", "\r")),
 	}
 	for name, e := range map[string]interface{ Bytes([]byte) ([]byte, error) }{
-		"UTF-16 LE":                unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder(),
-		"UTF-16 BE":                unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewEncoder(),
-		"UTF-16 LE without a mark": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder(),
-		"UTF-16 BE without a mark": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewEncoder(),
-		"UTF-32 LE":                utf32.UTF32(utf32.LittleEndian, utf32.UseBOM).NewEncoder(),
-		"UTF-32 BE":                utf32.UTF32(utf32.BigEndian, utf32.UseBOM).NewEncoder(),
+		"UTF-16 LE": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder(),
+		"UTF-16 BE": unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewEncoder(),
 	} {
 		data, err := e.Bytes([]byte(strings.ReplaceAll(text, "\n", "\r\n")))
 		if err != nil {
@@ -44,47 +38,60 @@ func saved(t *testing.T, text string) map[string][]byte {
 
 func TestFormsOfAFileReadAsTheCleanOne(t *testing.T) {
 	frame := []byte("\x00\x10{\"v\":4}\xff\xfe\xfd")
-	type settings struct {
-		Name string `json:"name"`
-		Rate int    `json:"rate"`
+	encoded := base64.StdEncoding.EncodeToString(frame)
+	const certificate = "-----BEGIN X-----\nAAAA\n-----END X-----\n"
+	readPEM := func(b []byte) ([]byte, error) { return userfile.PEM(b), nil }
+	readBase64 := func(b []byte) ([]byte, error) { return userfile.Base64(b, "ciphertext") }
+	readToken := func(b []byte) ([]byte, error) {
+		token, err := userfile.Token(b)
+		return []byte(token), err
 	}
+	readJSON := func(b []byte) ([]byte, error) {
+		var file struct{ Name string }
+		err := userfile.JSON(b, &file)
+		return []byte(file.Name), err
+	}
+
 	for _, c := range []struct {
-		name, text string
-		read       func([]byte) (any, error)
-		want       any
+		name, text, want string
+		read             func([]byte) ([]byte, error)
 	}{
-		{"password", "grüner Käse 😀\n", func(b []byte) (any, error) { p, err := userfile.Password(b); return string(p), err }, "grüner Käse 😀"},
-		{"PIN", "1234\n", func(b []byte) (any, error) { p, err := userfile.PIN(b); return string(p), err }, "1234"},
-		{"token", "abc.def-_\n", func(b []byte) (any, error) { return userfile.Token(b) }, "abc.def-_"},
-		{"configuration", "a: ü\nb: 1\n", func(b []byte) (any, error) { c, err := userfile.Config(b); return string(c), err }, "a: ü\nb: 1\n"},
-		{"PEM", "-----BEGIN X-----\nAAAA\n-----END X-----\n", func(b []byte) (any, error) { return string(userfile.PEM(b)), nil }, "-----BEGIN X-----\nAAAA\n-----END X-----\n"},
-		{"base64", base64.StdEncoding.EncodeToString(frame) + "\n", func(b []byte) (any, error) { f, err := userfile.Base64(b); return string(f), err }, string(frame)},
-		{"JSON", "{\"name\": \"Zürich\",\n\"rate\": 5}\n", func(b []byte) (any, error) { var s settings; return s, userfile.JSON(b, &s) }, settings{}},
+		{"password", "grüner-Käse-😀\n", "grüner-Käse-😀", userfile.Password},
+		{"PIN", "12 34\n", "12 34", userfile.PIN},
+		{"token", "Bearer abc.def-_ \n", "abc.def-_", readToken},
+		{"YAML", "a:\n  b: ü\n", "a:\n  b: ü\n", userfile.Config},
+		{"PEM", certificate, certificate, readPEM},
+		{"base64", " " + encoded + "\n", string(frame), readBase64},
+		{"base64 in JSON", `{"ciphertext": "` + encoded + "\"}\n", string(frame), readBase64},
+		{"JSON", "{\n  \"name\": \"Zürich\"\n}\n", "Zürich", readJSON},
 	} {
-		for form, data := range saved(t, c.text) {
+		forms := saved(t, c.text)
+		forms["no-break spaces"] = []byte(strings.ReplaceAll(c.text, " ", "\u00a0"))
+
+		for form, data := range forms {
 			got, err := c.read(data)
-			if err != nil || c.name != "JSON" && got != c.want {
+			named := form == "no-break spaces" && err != nil && strings.Contains(err.Error(), "no-break space")
+			if !named && (err != nil || string(got) != c.want) {
 				t.Errorf("%s, %s: got %q, %v, want %q", c.name, form, got, err, c.want)
 			}
 		}
 	}
-	for form, data := range saved(t, "{\"name\": \"Zürich\",\n\"rate\": 5}\n") {
-		var got settings
-		if err := userfile.JSON(data, &got); err != nil || got != (settings{"Zürich", 5}) {
-			t.Errorf("JSON, %s: got %+v, %v", form, got, err)
-		}
-	}
 }
 
-func TestLegacyCodePageIsRefusedWithItsPlace(t *testing.T) {
-	data, err := charmap.Windows1252.NewEncoder().Bytes([]byte("a: 1\r\nname: Zürich\r\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = userfile.Text(data)
-	var e *userfile.Error
-	if !errors.As(err, &e) || e.Line != 2 || e.Byte != 8 || !strings.Contains(e.Hint, "UTF-8") {
-		t.Errorf("got %v, want an error at line 2, byte 8 with a UTF-8 hint", err)
+func TestOtherEncodingsAreRejectedWithTheirPosition(t *testing.T) {
+	for name, c := range map[string]struct{ data, want string }{
+		"Windows-1252":          {"a: 1\r\nname: Z\xfcrich\r\n", "line 2, byte 8"},
+		"UTF-16 without a mark": {"a\x00b\x00", "line 1, byte 2"},
+		"truncated UTF-16":      {"\xff\xfea\x00b", "line 1, byte 2"},
+		"unpaired surrogate":    {"\xff\xfe\x00\xd8a\x00", "line 1, byte 1"},
+		"UTF-32":                {"\xff\xfe\x00\x00a\x00\x00\x00", "line 1, byte 1"},
+		"U+FFFD":                {"Z\ufffdrich", "line 1, byte 2"},
+	} {
+		_, err := userfile.Text([]byte(c.data))
+		e, ok := errors.AsType[*userfile.Error](err)
+		if !ok || !strings.HasPrefix(e.Error(), c.want) || e.Hint != "save the file as UTF-8" {
+			t.Errorf("%s: got %v, want an error at %s with a UTF-8 hint", name, err, c.want)
+		}
 	}
 }
 
@@ -119,19 +126,17 @@ func TestTokenIsOneWord(t *testing.T) {
 	}
 }
 
-func TestConfigTakesNoBreakSpacesOnlyWhereYAMLWantsSpaces(t *testing.T) {
-	for text, want := range map[string]string{
-		"version:\u00a01\n":                       "version: 1\n",
-		"\u00a0\u00a0a: 1\u00a0\n":                "  a: 1 \n",
-		"a: [x,\u00a0y\u00a0]\n":                  "a: [x, y ]\n",
-		"a:\u00a0\"b:\u00a0c\"\n":                 "a: \"b:\u00a0c\"\n",
-		"a: 'it''s\u00a0'\u00a0# Team\u00a0A\n":   "a: 'it''s\u00a0' # Team\u00a0A\n",
-		"groups:\n-\u00a0Team\u00a0A\u00a0# x\n":  "groups:\n- Team\u00a0A # x\n",
-		"a: \"x\\\"\u00a0\"\n# it's\nb:\u00a0c\n": "a: \"x\\\"\u00a0\"\n# it's\nb: c\n",
-	} {
-		if got, err := userfile.Config([]byte(text)); err != nil || string(got) != want {
-			t.Errorf("%q: got %q, %v, want %q", text, got, err, want)
+func TestConfigRejectsNoBreakSpacesInYAMLSyntax(t *testing.T) {
+	for _, line := range []string{"a:_1", "__a: 1", " _a: 1", "a: 1_", "a_: 1", "a: [x,_y]", "-_x", "a: x_# y", "a: _x", "_# x"} {
+		_, err := userfile.Config([]byte("b: 1\n" + strings.ReplaceAll(line, "_", "\u00a0") + "\n"))
+		if e, ok := errors.AsType[*userfile.Error](err); !ok || e.Line != 2 || !strings.Contains(e.Problem, "no-break space") {
+			t.Errorf("%s: got %v, want an error that names the no-break space in line 2", line, err)
 		}
+	}
+
+	const inValues = "# Note:\u00a0x\ngroup: Team\u00a0A\n"
+	if got, err := userfile.Config([]byte(inValues)); err != nil || string(got) != inValues {
+		t.Errorf("got %q, %v, want comments and values unchanged", got, err)
 	}
 }
 
@@ -171,7 +176,7 @@ func TestJSONRefusesWhatWouldBeLost(t *testing.T) {
 		}
 	}
 	var s settings
-	if err := userfile.JSON([]byte("{\u00a0\"Name\": \"a\u00a0b\",\ufeff\"extra\": null}"), &s); err != nil || s.Name != "a\u00a0b" {
+	if err := userfile.JSON([]byte("{\"Name\": \"a\u00a0b\", \"extra\": null}"), &s); err != nil || s.Name != "a\u00a0b" {
 		t.Errorf("got %+v, %v, want the no-break space in Name preserved", s, err)
 	}
 }
@@ -209,11 +214,7 @@ func (o oneByte) Read(p []byte) (int, error) { return o.r.Read(p[:min(1, len(p))
 
 func TestLinesOfEachSystem(t *testing.T) {
 	for form, data := range saved(t, "one\n\ntwö\nthree") {
-		r, err := userfile.Reader(oneByte{bytes.NewReader(data)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines := bufio.NewScanner(r)
+		lines := bufio.NewScanner(userfile.Reader(oneByte{bytes.NewReader(data)}))
 		lines.Split(userfile.SplitLines)
 		var got []string
 		for lines.Scan() {

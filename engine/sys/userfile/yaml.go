@@ -2,56 +2,39 @@ package userfile
 
 import (
 	"bytes"
-	"strings"
-	"unicode"
+	"encoding/json"
+	"regexp"
 	"unicode/utf8"
 )
 
-// Config is like Text, but also replaces Unicode spaces with ASCII spaces where they are YAML syntax. Spaces within
-// values are kept.
+// unicodeSpace captures a character that looks like a space or is invisible, but that YAML reads as part of a value.
+const unicodeSpace = `([\x{a0}\x{1680}\x{2000}-\x{200b}\x{202f}\x{205f}\x{3000}\x{feff}])`
+
+// misplacedSpace matches a unicodeSpace next to a YAML delimiter. One between two words is part of the value.
+var misplacedSpace = regexp.MustCompile(`(?:^|[\s:,\[{-])` + unicodeSpace + `|` + unicodeSpace + `(?:$|[\s#:,\]}])`)
+
+// Config is like Text, but also rejects no-break spaces that would silently change the structure of a YAML document.
 func Config(data []byte) ([]byte, error) {
 	text, err := Text(data)
 	if err != nil {
 		return nil, err
 	}
-	odd := func(r rune) bool { return r > unicode.MaxASCII && isBlank(r) }
-	if !bytes.ContainsFunc(text, odd) {
+	if json.Valid(text) { // such a space can then only be within a string
 		return text, nil
 	}
-	var out strings.Builder
-	rest := string(text)
-	var quote rune     // the open quote character, or 0
-	last := rune('\n') // the last non-blank character
-	for rest != "" {
-		r, n := utf8.DecodeRuneInString(rest)
-		if quote != 0 || !isBlank(r) || r == '\n' {
-			switch {
-			case quote == '"' && r == '\\' && len(rest) > 1:
-				_, more := utf8.DecodeRuneInString(rest[1:])
-				n += more
-			case quote == r:
-				quote = 0
-			case quote == 0 && (r == '"' || r == '\'') && strings.ContainsRune(beforeValue, last):
-				quote = r
-			}
-			out.WriteString(rest[:n])
-			last, rest = r, rest[n:]
+
+	for i, line := range bytes.Split(text, []byte("\n")) {
+		isComment := bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("#"))
+		match := misplacedSpace.FindSubmatchIndex(line)
+		if isComment || match == nil {
 			continue
 		}
-		after := strings.TrimLeftFunc(rest, func(r rune) bool { return isBlank(r) && r != '\n' })
-		run := rest[:len(rest)-len(after)]
-		next, _ := utf8.DecodeRuneInString(after)
-		if after == "" || strings.ContainsRune(beforeValue, last) || strings.ContainsRune(afterValue, next) {
-			run = strings.Repeat(" ", utf8.RuneCountInString(run))
-		}
-		out.WriteString(run)
-		rest = after
-	}
-	return []byte(out.String()), nil
-}
 
-// beforeValue and afterValue are the characters that delimit YAML values.
-const (
-	beforeValue = "\n:-,[{"
-	afterValue  = "\n#:,]}"
-)
+		at := max(match[2], match[4]) // the other group is -1
+		space, _ := utf8.DecodeRune(line[at:])
+		return nil, &Error{
+			Line: i + 1, Byte: at + 1, Problem: "found " + describeRune(space), Hint: "replace it with a plain space",
+		}
+	}
+	return text, nil
+}
