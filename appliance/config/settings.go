@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/engine/sys/yamlfile"
 	"cryptoserve/softhsm"
 )
@@ -126,7 +127,7 @@ func display(key string, v reflect.Value) any {
 		return items
 	default:
 		if d, ok := v.Interface().(time.Duration); ok {
-			return formatDuration(d)
+			return userfile.FormatDuration(d)
 		}
 		return v.Interface()
 	}
@@ -163,19 +164,6 @@ func redact(key, text string) string {
 		u.RawQuery = redacted
 	}
 	return u.String()
-}
-
-// formatDuration formats d in its largest whole unit, such as 400d or 90m.
-func formatDuration(d time.Duration) string {
-	for _, unit := range []struct {
-		length time.Duration
-		suffix string
-	}{{24 * time.Hour, "d"}, {time.Hour, "h"}, {time.Minute, "m"}} {
-		if d != 0 && d%unit.length == 0 {
-			return fmt.Sprintf("%d%s", d/unit.length, unit.suffix)
-		}
-	}
-	return d.String()
 }
 
 // fixedDefaults holds the constant defaults that other packages apply to a zero value. A test compares them with the
@@ -234,7 +222,7 @@ func (c *Config) implicitDefaults() map[string]any {
 		timeout = profile.CallTimeout
 	}
 	if timeout > 0 {
-		values["hsm.call_timeout"], values["hsm.wait"] = formatDuration(timeout), formatDuration(timeout)
+		values["hsm.call_timeout"], values["hsm.wait"] = userfile.FormatDuration(timeout), userfile.FormatDuration(timeout)
 	}
 	return values
 }

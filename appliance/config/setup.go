@@ -91,7 +91,7 @@ func (c *Config) setupDefaults() map[string]any {
 		more["hsm.so_pin_file"] = DefaultSOPINFile(file)
 	}
 	if c.HSM.Grace == nil {
-		more["hsm.grace"] = formatDuration(InitialGrace)
+		more["hsm.grace"] = userfile.FormatDuration(InitialGrace)
 	}
 	if len(c.Backup.Targets) == 0 {
 		more["backup.targets"] = []any{map[string]any{"name": "local", "directory": filepath.Join(c.DataDir, "backups")}}
@@ -181,7 +181,10 @@ func SetsAuditRetention(documents ...map[string]any) bool {
 
 // InitialRetention returns the audit retention periods of a new installation, as cluster settings.
 func InitialRetention() map[string]any {
-	return map[string]any{"audit.keep": formatDuration(DefaultKeep), "audit.searchable": formatDuration(DefaultSearchable)}
+	return map[string]any{
+		"audit.keep":       userfile.FormatDuration(DefaultKeep),
+		"audit.searchable": userfile.FormatDuration(DefaultSearchable),
+	}
 }
 
 // AuditSetting returns the unparsed value of the named setting in the document's audit section, or nil if it is absent.

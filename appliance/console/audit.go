@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -260,7 +259,7 @@ func recordPage(v *request) (*page, error) {
 		}
 	}
 	facts = append(facts, fingerprintFacts(r)...)
-	facts = append(facts, fact{"Bytes in", countCell(r.In)}, fact{"Bytes out", countCell(r.Out)}, fact{"Latency", text(groupDigits(strconv.FormatInt(r.LatencyUS, 10)) + " µs")}, fact{"Node", v.nodeLink(r.Node, r.Node)})
+	facts = append(facts, fact{"Bytes in", countCell(r.In)}, fact{"Bytes out", countCell(r.Out)}, fact{"Latency", text(formatNumber(r.LatencyUS) + " µs")}, fact{"Node", v.nodeLink(r.Node, r.Node)})
 	sections := []section{{Facts: facts}}
 	if len(r.ItemFingerprints) > 0 {
 		sections = append(sections, section{Title: "Fingerprints", Table: itemFingerprintTable(r)})

@@ -156,7 +156,7 @@ func formatRotation(days int, after uint64) string {
 		when = append(when, "after "+plural(days, "day"))
 	}
 	if after > 0 {
-		when = append(when, "after "+groupDigits(strconv.FormatUint(after, 10))+" messages")
+		when = append(when, "after "+formatNumber(after)+" messages")
 	}
 	if len(when) == 0 {
 		return "manual only"

@@ -45,7 +45,7 @@ func TestClusterTiles(t *testing.T) {
 		"node down":       {func(c *wire.Cluster) { disconnect(c, 1) }, [4]string{"warn Degraded", "warn 0 nodes", "warn 2 of 3", "quiet in 20 days"}},
 		"quorum loss":     {func(c *wire.Cluster) { disconnect(c, 2) }, [4]string{"bad No quorum", "bad 0 nodes", "warn 1 of 3", "quiet in 20 days"}},
 		"HSM down":        {func(c *wire.Cluster) { c.Members[1].Token.Answers = false }, [4]string{"good Healthy", "good 1 node", "bad Unavailable", "good in 20 days"}},
-		"CA expiring":     {func(c *wire.Cluster) { c.Certificates[0].Use = "api-ca" }, [4]string{"good Healthy", "good 1 node", "good Available", "warn in 1 hour"}},
+		"CA expiring":     {func(c *wire.Cluster) { c.Certificates[0].Use = "api-ca" }, [4]string{"good Healthy", "good 1 node", "good Available", "warn in 60 minutes"}},
 		"renewal overdue": {func(c *wire.Cluster) { c.Certificates[2].NotAfter = stamp(2 * time.Hour) }, [4]string{"good Healthy", "good 1 node", "good Available", "warn in 2 hours"}},
 		"expired":         {func(c *wire.Cluster) { c.Certificates[4].NotAfter = stamp(0) }, [4]string{"good Healthy", "good 1 node", "good Available", "bad Expired"}},
 		"no status":       {nil, [4]string{"quiet Unknown", "quiet Unknown", "quiet Unknown", "quiet Unknown"}},
@@ -118,7 +118,7 @@ func TestBackupTile(t *testing.T) {
 		{&wire.Backups{Backups: stored, Schedule: daily, Targets: []wire.BackupTarget{{Problem: "not mounted"}}}, "warn 3 hours ago"},
 		{&wire.Backups{Backups: stored}, "quiet 3 hours ago"},
 		{&wire.Backups{Backups: stored, Schedule: daily, Problem: "late"}, "warn 3 hours ago"},
-		{&wire.Backups{Backups: []wire.Backup{{StoredAt: stamp(-time.Hour), RehearsalFailed: "damaged"}}}, "bad 1 hour ago"},
+		{&wire.Backups{Backups: []wire.Backup{{StoredAt: stamp(-time.Hour), RehearsalFailed: "damaged"}}}, "bad 60 minutes ago"},
 		{&wire.Backups{Backups: []wire.Backup{{StoredAt: stamp(time.Hour)}}}, "quiet Unknown"},
 	} {
 		if got := backupTile(tt.backups, testNow); got.Level+" "+got.Value != tt.want {

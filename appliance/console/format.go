@@ -2,49 +2,33 @@ package console
 
 import (
 	"cmp"
-	"fmt"
+	"math/big"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/dustin/go-humanize/english"
+
+	"cryptoserve/engine/sys/userfile"
 )
 
-// groupDigits inserts a thousands separator into a decimal integer.
-func groupDigits(digits string) string {
-	sign := ""
-	if strings.HasPrefix(digits, "-") {
-		sign, digits = "-", digits[1:]
-	}
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return sign + digits
-}
-
-// formatInterval formats an interval in days, hours or minutes, using the largest unit that gives a whole number.
+// formatInterval formats the interval of a schedule.
 func formatInterval(minutes uint32) string {
-	switch {
-	case minutes == 0:
+	switch minutes {
+	case 0:
 		return "never"
-	case minutes == 1440:
-		return "daily"
-	case minutes == 60:
+	case 60:
 		return "hourly"
-	case minutes%1440 == 0:
-		return "every " + plural(int(minutes/1440), "day")
-	case minutes%60 == 0:
-		return "every " + plural(int(minutes/60), "hour")
+	case 1440:
+		return "daily"
 	default:
-		return "every " + plural(int(minutes), "minute")
+		return "every " + userfile.DurationText(time.Duration(minutes)*time.Minute)
 	}
 }
 
-func plural(n int, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return groupDigits(strconv.Itoa(n)) + " " + one + "s"
-}
+func plural(n int, one string) string { return english.Plural(n, one, one+"s") }
 
 // formatFingerprint splits a fingerprint into groups of four digits for visual comparison, as the CLI does.
 func formatFingerprint(hex string) string {
@@ -58,21 +42,12 @@ func formatFingerprint(hex string) string {
 
 func withoutSpaces(s string) string { return strings.Join(strings.Fields(s), "") }
 
-func formatNumber(n int64) string { return groupDigits(fmt.Sprint(n)) }
-
-// formatDuration rounds a duration down to whole minutes, hours or days.
-func formatDuration(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d < time.Minute:
-		return "<1 minute"
-	case d < time.Hour:
-		return plural(int(d/time.Minute), "minute")
-	case d < 2*day:
-		return plural(int(d/time.Hour), "hour")
-	default:
-		return plural(int(d/day), "day")
+// formatNumber formats a number with thousands separators. A limit can exceed the range of int64.
+func formatNumber[N ~int | ~int32 | ~int64 | ~uint32 | ~uint64](n N) string {
+	if n < 0 {
+		return humanize.Comma(int64(n))
 	}
+	return humanize.BigComma(new(big.Int).SetUint64(uint64(n)))
 }
 
 // compareNames orders names alphabetically and trailing numbers by value, so that node-2 precedes node-10.

@@ -87,7 +87,7 @@ func formatBudget(b *wire.GrantBudget) string {
 		return "tenant default"
 	}
 
-	records := groupDigits(strconv.FormatUint(b.Records, 10)) + " records"
+	records := formatNumber(b.Records) + " records"
 	size := sizeCell(int64(min(b.Bytes, 1<<62))).Text
 	window := " per " + plural(int(b.Seconds), "second")
 	switch { // a limit of zero is not enforced

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/userfile"
 )
 
 var unknownCell = stateCell("unknown")
@@ -70,7 +71,7 @@ func resourcesSection(p *wire.NodeProcess) section {
 	p = cmp.Or(p, &wire.NodeProcess{})
 	uptime := unknownCell
 	if p.UptimeSeconds > 0 {
-		uptime = text(formatDuration(time.Duration(p.UptimeSeconds) * time.Second))
+		uptime = text(userfile.RoundedDuration(time.Duration(p.UptimeSeconds) * time.Second))
 	}
 	return section{Title: "Resources", Facts: []fact{
 		{"Uptime", uptime}, {"Data disk", capacityCell(p.DataDisk)}, {"Audit disk", capacityCell(p.AuditDisk)},

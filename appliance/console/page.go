@@ -2,12 +2,12 @@ package console
 
 import (
 	"encoding/base64"
-	"fmt"
 	"html/template"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 )
 
 // page is the content that a view renders. /console/elements shows an example of each component.
@@ -126,7 +126,7 @@ func text(s string) cell { return cell{Text: s} }
 func mono(s string) cell { return cell{Text: s, Mono: true} }
 
 func countCell[N int | int64 | uint32 | uint64](n N) cell {
-	return cell{Text: groupDigits(fmt.Sprint(n))}
+	return cell{Text: formatNumber(n)}
 }
 
 // timeCell shows an RFC 3339 time from the API.
@@ -192,15 +192,4 @@ func listCell(names []string, none string) cell {
 }
 
 // sizeCell shows a number of bytes in binary units.
-func sizeCell(n int64) cell {
-	const unit = 1024
-	value, units := float64(n), []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	i := 0
-	for ; value >= unit && i < len(units)-1; i++ {
-		value /= unit
-	}
-	if i == 0 {
-		return text(strconv.FormatInt(n, 10) + " B")
-	}
-	return text(fmt.Sprintf("%.1f %s", value, units[i]))
-}
+func sizeCell(n int64) cell { return text(humanize.IBytes(uint64(max(n, 0)))) }

@@ -2,7 +2,6 @@ package console
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -289,7 +288,7 @@ func replayPolicy(v *request, name string, f formValues) (outcome, error) {
 		verdict = alert{Level: "notice", Lines: []string{"No requests were evaluated, so the replay does not show the effect of the policy."}}
 	}
 	if calls > 0 {
-		verdict = alert{Level: "warn", Lines: []string{"The policy would have denied " + groupDigits(strconv.Itoa(calls)) + " of " + plural(r.Judged, "request") + "."}}
+		verdict = alert{Level: "warn", Lines: []string{"The policy would have denied " + formatNumber(calls) + " of " + plural(r.Judged, "request") + "."}}
 	}
 	if r.RefusedAlready > 0 {
 		verdict.Lines = append(verdict.Lines, "Existing policies already deny "+plural(r.RefusedAlready, "other request")+".")

@@ -59,7 +59,7 @@ func formatRate(r wire.Rate) string {
 	if r.PerSecond == 0 {
 		return "no limit"
 	}
-	return groupDigits(strconv.Itoa(int(r.PerSecond))) + " requests/s, burst " + groupDigits(strconv.Itoa(int(r.Burst)))
+	return formatNumber(r.PerSecond) + " requests/s, burst " + formatNumber(r.Burst)
 }
 
 // approvable lists the operations that can be configured to require approval.

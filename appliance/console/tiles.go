@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cryptoserve/api/wire"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // tile is one headline value on the dashboard.
@@ -155,7 +156,7 @@ func backupTile(b *wire.Backups, now time.Time) tile {
 		}
 		return t.with("warn", "None", "No restorable backup found")
 	}
-	age := formatDuration(now.Sub(created)) + " ago"
+	age := userfile.RoundedDuration(now.Sub(created)) + " ago"
 	switch {
 	case created.After(now.Add(time.Minute)):
 		return t.unknown("The newest backup is dated in the future")
@@ -202,7 +203,7 @@ func certificateTile(o *wire.Overview, c *wire.Cluster, now time.Time) tile {
 	if expiry.IsZero() {
 		return t.unknown("No node reported its certificates")
 	}
-	value := "in " + formatDuration(expiry.Sub(now))
+	value := "in " + userfile.RoundedDuration(expiry.Sub(now))
 	detail := certificateTypes[use] + ", " + timeCell(expiry.Format(time.RFC3339)).Text
 	switch total := len(activeMembers(c)); {
 	case !expiry.After(now):

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"cryptoserve/engine/service/membership"
 )
 
@@ -109,7 +111,7 @@ func CheckDisk(free uint64) []Finding {
 		return nil
 	}
 	return []Finding{{
-		"data-disk-full", fmt.Sprintf("The data disk has %d MiB free. The node stops serving once it is full.", free>>20),
+		"data-disk-full", "The data disk has " + humanize.IBytes(free) + " free. The node stops serving once it is full.",
 		"Free up space or enlarge the disk.",
 	}}
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"cryptoserve/api/localnode"
 	"cryptoserve/api/wire"
 	"cryptoserve/appliance/config"
@@ -101,9 +103,9 @@ func (d *diagnosis) disks(c *config.Config) {
 		case err != nil:
 			d.fail(disk.what, err.Error(), "Check that "+disk.dir+" exists and that its disk is mounted.")
 		case len(finding.CheckDisk(uint64(max(free, 0)))) > 0:
-			d.fail(disk.what, fmt.Sprintf("%d MiB free", free>>20), "Free up space or enlarge the disk.")
+			d.fail(disk.what, humanize.IBytes(uint64(max(free, 0)))+" free", "Free up space or enlarge the disk.")
 		default:
-			d.pass(disk.what, fmt.Sprintf("%d of %d GiB free", free>>30, size>>30))
+			d.pass(disk.what, humanize.IBytes(uint64(max(free, 0)))+" of "+humanize.IBytes(uint64(max(size, 0)))+" free")
 		}
 	}
 }

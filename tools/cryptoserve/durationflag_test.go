@@ -2,6 +2,7 @@ package main
 
 import (
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -14,7 +15,8 @@ func TestEveryDurationFlagAcceptsDays(t *testing.T) {
 			if f.Value.Type() != "duration" {
 				return
 			}
-			if err := f.Value.Set("1d12h"); err != nil || f.Value.String() != "36h0m0s" {
+			err := f.Value.Set("1d12h")
+			if got, _ := time.ParseDuration(f.Value.String()); err != nil || got != 36*time.Hour {
 				t.Errorf("%s --%s 1d12h: %s, %v", cmd.CommandPath(), f.Name, f.Value, err)
 			}
 		})

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"strconv"
 	"time"
 
 	"cryptoserve/engine/sys/userfile"
@@ -12,15 +11,10 @@ import (
 type lookback time.Duration
 
 func (p *lookback) String() string {
-	const day = 24 * time.Hour
-	switch d := time.Duration(*p); {
-	case d == 0:
+	if *p == 0 {
 		return "0" // pflag omits this default from the help
-	case d%day == 0:
-		return strconv.Itoa(int(d/day)) + "d"
-	default:
-		return d.String()
 	}
+	return userfile.FormatDuration(time.Duration(*p))
 }
 
 // Type implements pflag.Value.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/engine/audit"
@@ -26,9 +28,9 @@ func (k *checks) auditDisk(c *config.Config) {
 	}
 
 	requests := audit.Capacity(free, auditing.Floor(c), c.Audit.SegmentBytes)
-	k.note("config.audit.keep", "The audit disk has %.1f GiB free. %s A node with a full audit disk rejects "+
+	k.note("config.audit.keep", "The audit disk has %s free. %s A node with a full audit disk rejects "+
 		"applications, so for more traffic, enlarge the disk or shorten audit.keep.",
-		float64(free)/(1<<30), describeCapacity(requests, c.Audit.Keep))
+		humanize.IBytes(uint64(max(free, 0))), describeCapacity(requests, c.Audit.Keep))
 }
 
 // describeCapacity says what rate a disk for the given number of requests sustains. A zero keep deletes nothing.

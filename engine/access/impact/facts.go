@@ -7,12 +7,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
 	"cryptoserve/engine/access/loss"
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/credential"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/keys"
+	"cryptoserve/engine/sys/userfile"
 )
 
 // Facts is the snapshot of state from which the effects of an operation (its Plan) are computed.
@@ -225,35 +229,18 @@ func firstNames(list []string) string {
 	return names
 }
 
-func plural[N int | uint64](n N, one, more string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return groupDigits(n) + " " + more
-}
+func plural[N int | uint64](n N, one, more string) string { return english.Plural(int(n), one, more) }
 
 // groupDigits formats a number with thousands separators: 7,312.
-func groupDigits[N int | uint64](n N) string {
-	digits := fmt.Sprint(n)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
+func groupDigits[N int | uint64](n N) string { return humanize.Comma(int64(n)) }
 
 // ago formats a past time relative to f.Now.
 func (f *Facts) ago(at time.Time) string {
-	const day = 24 * time.Hour
-	switch d := f.Now.Sub(at); {
-	case d < 2*time.Minute:
+	age := f.Now.Sub(at)
+	if age < 2*time.Minute {
 		return "just now"
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d minutes ago", d/time.Minute)
-	case d < 2*day:
-		return fmt.Sprintf("%d hours ago", d/time.Hour)
-	default:
-		return fmt.Sprintf("%d days ago", d/day)
 	}
+	return userfile.RoundedDuration(age) + " ago"
 }
 
 // formatDays formats a period in whole days.
