@@ -2,9 +2,9 @@ package appliance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,10 +27,10 @@ type fipsNodes struct {
 
 // CheckHost reports whether this node could start in FIPS mode, and which of its peers would then fail.
 func (f fipsNodes) CheckHost(ctx context.Context, q compliance.FIPSQuery) (issues []inventory.Issue, failed []string) {
-	if _, err := host.CheckFIPSAfterRestart(algs.Enabled, q.ValidatedOnly); err != nil {
-		problem, fix, _ := strings.Cut(err.Error(), "; ")
+	_, err := host.CheckFIPSAfterRestart(algs.Enabled, q.ValidatedOnly)
+	if unmet, ok := errors.AsType[*host.FIPSError](err); ok {
 		issues = append(issues, inventory.Issue{
-			Kind: inventory.KindNode, Name: "cryptoserved", Problem: "startup fails: " + problem, Fix: fix,
+			Kind: inventory.KindNode, Name: "cryptoserved", Problem: "startup fails: " + unmet.Problem, Fix: unmet.Fix,
 		})
 	}
 

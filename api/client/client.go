@@ -196,11 +196,11 @@ func baseURL(server string) (string, error) {
 	u, err := url.Parse(server)
 	switch {
 	case err != nil, u.Host == "", u.Hostname() == "":
-		return "", fmt.Errorf("client: server %q is not a URL such as https://node-1:8443", server)
+		return "", fmt.Errorf("server %q is not a URL such as https://node-1:8443", server)
 	case u.Scheme != "https":
-		return "", fmt.Errorf("client: server %q must start with https://", server)
+		return "", fmt.Errorf("server %q must start with https://", server)
 	case u.User != nil, u.RawQuery != "", u.Fragment != "", u.Path != "" && u.Path != "/":
-		return "", fmt.Errorf("client: server URL must contain only a host and port, such as https://%s", u.Host)
+		return "", fmt.Errorf("server URL must contain only a host and port, such as https://%s", u.Host)
 	}
 	return "https://" + u.Host, nil
 }
@@ -214,7 +214,7 @@ func rootPool(cfg Config) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(cfg.CA) {
-		return nil, errors.New("client: CA contains no PEM certificate that can be parsed; convert PKCS#7 with " +
+		return nil, errors.New("CA contains no PEM certificate that can be parsed; convert PKCS#7 with " +
 			"'openssl pkcs7 -print_certs' and PKCS#12 with 'openssl pkcs12 -nokeys'")
 	}
 	return pool, nil

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"cryptoserve/api/server"
@@ -136,7 +135,7 @@ func (c *SignInConfig) problems() []error {
 	defer stand.Destroy()
 	if _, err := c.build(stand, algs.Disabled, func(*ProviderConfig) *credentials { return new(credentials) }); err != nil {
 		for _, problem := range yamlfile.Errors(err) {
-			bad("%w", detailError{problem, strings.TrimPrefix(problem.Error(), "signin: ")})
+			bad("%w", problem)
 		}
 	}
 	return list

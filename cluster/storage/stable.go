@@ -90,7 +90,7 @@ func (s *stableStore) get(key []byte) (_ []byte, err error) {
 	defer RecoverDamage(what, &err)
 	b, err := s.store.Get(key)
 	if err != nil {
-		if err.Error() == errKeyNotFound.Error() {
+		if err.Error() == errKeyNotFound.Error() { // raft.StableStore defines a missing key only by this text
 			return nil, errKeyNotFound
 		}
 		return nil, Damaged(what, err.Error())

@@ -118,7 +118,7 @@ type Reader struct {
 func Open(r io.Reader, keys ...sensitive.Bytes) (Manifest, *Reader, error) {
 	m, body, err := open(r, keys)
 	if err != nil {
-		return Manifest{}, nil, fmt.Errorf("backup: open: %w", err)
+		return Manifest{}, nil, &ReadError{"open", err}
 	}
 	return m, body, nil
 }
@@ -176,7 +176,7 @@ func (b *Reader) Read(p []byte) (int, error) {
 			return 0, b.err
 		}
 		if b.rest, b.err = b.next(); b.err != nil && !errors.Is(b.err, io.EOF) {
-			b.err = fmt.Errorf("backup: read: %w", b.err)
+			b.err = &ReadError{"read", b.err}
 		}
 	}
 	n := copy(p, b.rest)
@@ -271,3 +271,12 @@ func (h *trailerReader) checkTrailer() error {
 	}
 	return nil
 }
+
+// ReadError reports the step at which reading a backup failed. Err alone is the message for users.
+type ReadError struct {
+	Op  string
+	Err error
+}
+
+func (e *ReadError) Error() string { return "backup: " + e.Op + ": " + e.Err.Error() }
+func (e *ReadError) Unwrap() error { return e.Err }

@@ -207,7 +207,7 @@ func (m *Manifest) encode() ([]byte, error) {
 func ReadManifest(r io.Reader) (Manifest, error) {
 	m, _, err := readHead(r)
 	if err != nil {
-		return Manifest{}, fmt.Errorf("backup: read manifest: %w", err)
+		return Manifest{}, &ReadError{"read manifest", err}
 	}
 	return m, nil
 }

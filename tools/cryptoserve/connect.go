@@ -137,7 +137,7 @@ func (a *app) connect(to connection) (*client.Client, error) {
 	}
 	c, err := client.New(cfg)
 	if err != nil {
-		return nil, &usageError{err: errors.New(strings.TrimPrefix(err.Error(), "client: "))}
+		return nil, &usageError{err: err}
 	}
 	if to.app == nil {
 		return c, nil

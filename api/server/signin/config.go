@@ -134,7 +134,7 @@ var (
 func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 	var problems []error
 	report := func(err error) {
-		problems = append(problems, fmt.Errorf("signin: provider %q: %w", p.Name, err))
+		problems = append(problems, fmt.Errorf("provider %q: %w", p.Name, err))
 	}
 	bad := func(key, format string, args ...any) { report(settingError{key, fmt.Errorf(format, args...)}) }
 

@@ -118,13 +118,13 @@ func New(c Config) (*SignIn, error) {
 	}
 	var problems []error
 	if c.Key.Len() != KeyBytes {
-		problems = append(problems, fmt.Errorf("signin: the key must be %d bytes long", KeyBytes))
+		problems = append(problems, fmt.Errorf("the key must be %d bytes long", KeyBytes))
 	}
 	if c.Timeout < 0 || c.UsedStates < 0 {
-		problems = append(problems, errors.New("signin: Timeout and UsedStates must not be negative"))
+		problems = append(problems, errors.New("Timeout and UsedStates must not be negative"))
 	}
 	if c.Callback == nil {
-		return nil, errors.Join(append(problems, errors.New("signin: the callback is missing"))...)
+		return nil, errors.Join(append(problems, errors.New("the callback is missing"))...)
 	}
 	s := &SignIn{
 		providers: make(map[string]*provider, len(c.Providers)),
@@ -138,7 +138,7 @@ func New(c Config) (*SignIn, error) {
 			continue
 		}
 		if _, twice := s.providers[p.Name]; twice {
-			problems = append(problems, fmt.Errorf("signin: two providers are named %q", p.Name))
+			problems = append(problems, fmt.Errorf("two providers are named %q", p.Name))
 		}
 		s.providers[p.Name] = p
 		s.infos = append(s.infos, Info{Name: p.Name, Preset: p.Preset, DisplayName: p.DisplayName})
@@ -156,7 +156,7 @@ func newProvider(raw ProviderConfig, c *Config) (*provider, error) {
 	}
 	p := &provider{ProviderConfig: settled, callback: c.Callback(settled.Name)}
 	if err := checkURL(p.callback, c.Loopback); err != nil {
-		return nil, fmt.Errorf("signin: provider %q: the callback %w", p.Name, err)
+		return nil, fmt.Errorf("provider %q: the callback %w", p.Name, err)
 	}
 	p.outage = newTransport(p.RootCAs, c.Timeout)
 	client := newClient(p.outage, p.Ready, c.Timeout)

@@ -1,11 +1,11 @@
 package host
 
-import (
-	"errors"
-	"fmt"
+import "cryptoserve/engine/crypto/algs"
 
-	"cryptoserve/engine/crypto/algs"
-)
+// FIPSError is the error of CheckFIPS.
+type FIPSError struct{ Problem, Fix string }
+
+func (e *FIPSError) Error() string { return e.Problem + "; " + e.Fix }
 
 // CheckFIPS verifies that the Go Cryptographic Module meets the requirements of the settings. The mode "enabled" needs
 // a frozen module (GOFIPS140) in FIPS mode, and validatedOnly also needs its certificate. The module runs its own
@@ -16,13 +16,15 @@ func CheckFIPS(mode algs.Mode, validatedOnly bool, m algs.Module) error {
 	case mode != algs.Enabled:
 		return nil
 	case m.Snapshot == "":
-		return errors.New("fips.mode is enabled, but this binary was built without a frozen Go Cryptographic Module; " + fix)
+		return &FIPSError{"fips.mode is enabled, but this binary was built without a frozen Go Cryptographic Module", fix}
 	case !m.Enabled:
-		return errors.New("fips.mode is enabled, but the Go Cryptographic Module is not in FIPS mode; remove " +
-			"fips140=off from GODEBUG")
+		return &FIPSError{
+			"fips.mode is enabled, but the Go Cryptographic Module is not in FIPS mode", "remove fips140=off from GODEBUG",
+		}
 	case validatedOnly && !m.Validated():
-		return fmt.Errorf("fips.validated_only is set, but no certificate is known for Go Cryptographic Module %s; %s",
-			m.Snapshot, fix)
+		return &FIPSError{
+			"fips.validated_only is set, but no certificate is known for Go Cryptographic Module " + m.Snapshot, fix,
+		}
 	}
 	return nil
 }

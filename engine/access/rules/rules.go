@@ -127,6 +127,7 @@ func evalResult(out ref.Val, err error) (bool, error) {
 }
 
 // evalFailures maps substrings of CEL errors, which may quote input values, to messages that are safe to return.
+// cel-go reports these failures only as text.
 var evalFailures = []struct{ part, detail string }{
 	{"division by zero", "division by zero"},
 	{"modulus by zero", "division by zero"},

@@ -15,7 +15,8 @@ func addStream(b []byte, e *encoder, records []record) []byte {
 	return addEntries(b, e, records, "", func(i int) time.Time { return timeOf(records[i].line) })
 }
 
-// rejectsTimestamp reports whether Loki rejected a batch because an entry is too old, too new or out of order.
+// rejectsTimestamp reports whether Loki rejected a batch because an entry is too old, too new or out of order. Loki
+// gives the cause only as text.
 func rejectsTimestamp(err error) bool {
 	return errors.As(err, new(rejectedError)) && strings.Contains(err.Error(), "timestamp")
 }

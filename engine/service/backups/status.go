@@ -84,7 +84,7 @@ func (s *Service) missingBackup() *nodes.Problem {
 	}
 	return &nodes.Problem{
 		Code: "backup-missing", Detail: "The latest backup, from " + nodes.FormatMillis(result.expected.At) + ", cannot be retrieved.",
-		Reason: trimErrorPrefix(result.problem),
+		Reason: readProblem(result.problem),
 		NextStep: "Run 'cryptoserve backup list' to see the cause. Mount the share or repair the target, then run " +
 			"'cryptoserve backup create'.",
 	}

@@ -173,26 +173,21 @@ func StorageFault(err error) error {
 		return errNoBackup
 	case errors.Is(err, backupfile.ErrWrongKey), errors.Is(err, backupfile.ErrDamaged),
 		errors.Is(err, backupfile.ErrNewer), errors.Is(err, backupfile.ErrNotBackup):
-		kind, detail = fault.Conflict, trimErrorPrefix(err)
+		kind, detail = fault.Conflict, readProblem(err)
 	case errors.Is(err, backupfile.ErrNoTarget), errors.Is(err, backupfile.ErrCredentials),
 		errors.Is(err, backupfile.ErrFull), errors.Is(err, backupfile.ErrExists),
 		errors.Is(err, backupfile.ErrNotResponding):
-		detail = trimErrorPrefix(err)
+		detail = readProblem(err)
 	}
 	return fault.Wrap(kind, opBackup, detail, err)
 }
 
-// trimErrorPrefix returns the message of an error from package backupfile without its operation prefixes.
-func trimErrorPrefix(err error) string {
-	text := err.Error()
-	for _, prefix := range []string{
-		"backup: open: ", "backup: read: ", "backup: read manifest: ", "cluster: read backup: ",
-	} {
-		if i := strings.Index(text, prefix); i >= 0 {
-			text = text[i+len(prefix):]
-		}
+// readProblem returns the message of an error from package backupfile without the steps that led to it.
+func readProblem(err error) string {
+	if read, ok := errors.AsType[*backupfile.ReadError](err); ok {
+		return readProblem(read.Err)
 	}
-	return text
+	return err.Error()
 }
 
 // CanBackUp reports whether the node has an archive and at least one target.
