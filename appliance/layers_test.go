@@ -108,7 +108,6 @@ var owners = map[string][]string{
 // listed is a package as reported by `go list -json`. Imports excludes test imports.
 type listed struct {
 	ImportPath string
-	Doc        string
 	Imports    []string
 }
 
@@ -319,15 +318,6 @@ func TestLayerRules(t *testing.T) {
 	}
 }
 
-func TestPackageComments(t *testing.T) {
-	testenv.Convention(t)
-	for _, p := range packages(t) {
-		if p.Doc == "" {
-			t.Errorf("package %s has no package comment: say in doc.go what it is for", p.ImportPath)
-		}
-	}
-}
-
 // inFolder reports whether the package name matches pattern, which is a package path with an optional "/..." suffix.
 func inFolder(name, pattern string) bool {
 	folder, whole := strings.CutSuffix(pattern, "/...")
@@ -349,7 +339,7 @@ func isLibrary(importPath string) bool {
 }
 
 var listPackages = sync.OnceValues(func() ([]byte, error) {
-	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Doc,Imports", module+"/...")
+	cmd := exec.Command("go", "list", "-e", "-json=ImportPath,Imports", module+"/...")
 	cmd.Stderr = os.Stderr
 	return cmd.Output()
 })

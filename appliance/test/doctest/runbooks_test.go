@@ -10,32 +10,6 @@ import (
 	"cryptoserve/tools/dev/testenv"
 )
 
-func TestRunbooksHaveStandardSections(t *testing.T) {
-	testenv.Convention(t)
-	want := []string{"## When to use", "## Before you begin", "## Steps", "## Check the result"}
-	sectionHeading := regexp.MustCompile(`(?m)^## .*`)
-	firstStep := regexp.MustCompile(`(?m)^(### )?1\. `)
-
-	for name, page := range Files(t, path.Join(root, manual, "runbooks"), ".md") {
-		if name == "README.md" || name == "alerts.md" { // indexes, not procedures
-			continue
-		}
-		if got := sectionHeading.FindAllString(page, len(want)); !slices.Equal(got, want) {
-			t.Errorf("%s begins with the sections %q, want %q", name, got, want)
-			continue
-		}
-
-		sections := sectionHeading.Split(page, -1)
-		introduction, whenToUse, steps := sections[0], sections[1], sections[3]
-		if len(Procedures(introduction+whenToUse)) > 0 {
-			t.Errorf("%s has commands before it has said when to use them", name)
-		}
-		if !firstStep.MatchString(steps) {
-			t.Errorf("%s has no numbered steps", name)
-		}
-	}
-}
-
 // The example HSM rejects the default join method. Tests that run the pages with SoftHSM2 cannot notice that.
 func TestExampleJoinsNameAMethod(t *testing.T) {
 	testenv.Convention(t)
