@@ -35,7 +35,7 @@ func TestPythonVersion(t *testing.T) {
 	}
 }
 
-// TestReleasesAreDocumented checks that the changelog and the compatibility page list the same releases, starting with
+// TestReleasesAreDocumented checks that the changelog and the upgrade page list the same releases, starting with
 // this one.
 func TestReleasesAreDocumented(t *testing.T) {
 	testenv.Convention(t)
@@ -44,15 +44,15 @@ func TestReleasesAreDocumented(t *testing.T) {
 		sections = append(sections, m[1])
 	}
 	row := regexp.MustCompile(`(?m)^\| (\d+\.\d+\.\d+) \| (\S+) \|(.*)\| \d+ \|$`)
-	for i, m := range row.FindAllStringSubmatch(read(t, "appliance/docs/reference/compatibility.md"), -1) {
+	for i, m := range row.FindAllStringSubmatch(read(t, "appliance/docs/operate/upgrades.md"), -1) {
 		rows = append(rows, m[1]+" ("+m[2]+")")
 		// A commit cannot contain its own hash, so the first row has none.
 		if i > 0 && !regexp.MustCompile("^ `[0-9a-f]{7}` $").MatchString(m[3]) {
-			t.Errorf("appliance/docs/reference/compatibility.md lacks the commit of %s", m[1])
+			t.Errorf("appliance/docs/operate/upgrades.md lacks the commit of %s", m[1])
 		}
 	}
 	if len(rows) == 0 || !slices.Equal(sections, rows) {
-		t.Fatalf("CHANGELOG.md lists %q, but appliance/docs/reference/compatibility.md lists %q", sections, rows)
+		t.Fatalf("CHANGELOG.md lists %q, but appliance/docs/operate/upgrades.md lists %q", sections, rows)
 	}
 	const date = `\d{4}-\d\d-\d\d`
 	number, development := strings.CutSuffix(Version, "-dev")
