@@ -1,6 +1,6 @@
 package config
 
-// Dependency is a service that a node starts, serves and stops without. See docs/operate/dependencies.md.
+// Dependency is a service that a node starts, serves and stops without. See docs/operate/availability.md.
 type Dependency struct {
 	Name     string
 	Settings []string // the keys that name it, without list indexes

@@ -38,7 +38,7 @@ var locating = regexp.MustCompile(
 func TestEveryDependencyIsDeclared(t *testing.T) {
 	testenv.Convention(t)
 	own := regexp.MustCompile(`^(data_dir|audit\.dir|hsm\.\w+|(tls|kmip|metrics)\.\w+_file|sign_in\.base_url)$`)
-	page, err := os.ReadFile("../docs/operate/dependencies.md")
+	page, err := os.ReadFile("../docs/operate/availability.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestEveryDependencyIsDeclared(t *testing.T) {
 		declared = append(declared, d.Settings...)
 		row := "| " + d.Name + " | " + d.Finding + " |"
 		if !strings.Contains(strings.ReplaceAll(string(page), "`", ""), row) {
-			t.Errorf("appliance/docs/operate/dependencies.md lacks %q", row)
+			t.Errorf("appliance/docs/operate/availability.md lacks %q", row)
 		}
 	}
 	slices.Sort(keys)

@@ -45,7 +45,7 @@ var noticeGuides = map[string]string{
 	"issuer-keys-revoked":       "develop/workload-identity.md#keys",
 	"address-unreachable":       "operate/addresses.md#unreachable-addresses",
 	"clock-unsynchronized":      "operate/operations.md#clock-errors",
-	"unit-depends-on-share":     "operate/dependencies.md#shares-and-systemd",
+	"unit-depends-on-share":     "operate/availability.md#shares-and-systemd",
 	"upgrade-not-finalised":     "operate/upgrades.md",
 	"standby":                   "operate/standby.md",
 }
