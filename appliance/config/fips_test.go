@@ -21,13 +21,18 @@ func TestFIPSVariableRaisesTheModeFromSetup(t *testing.T) {
 		{stored: "enabled", variable: "preferred", want: algs.Enabled, conflicts: true},
 	} {
 		t.Setenv(fipsVariable, c.variable)
-		config := Default()
-		if err := config.applyStored([]byte(`{"fips": {"mode": "` + c.stored + `"}}`)); err != nil {
-			t.Fatal(err)
-		}
+		config := nodeWith(t, "", `{"fips": {"mode": "`+c.stored+`"}}`)
 
 		if got, err := config.FIPS.EffectiveMode(); got != c.want || (err != nil) != c.conflicts {
 			t.Errorf("%+v: got %v and %v", c, got, err)
 		}
+	}
+}
+
+func TestSetupDefaultsKeepTheFIPSModeOfTheFile(t *testing.T) {
+	t.Setenv(fipsVariable, "enabled")
+	c := parse(t, "fips: {mode: enabled}\n")
+	if _, err := c.ApplySetupDefaults(""); err != nil || c.FIPS.Mode != "enabled" {
+		t.Errorf("got the mode %q and %v, want enabled", c.FIPS.Mode, err)
 	}
 }

@@ -94,6 +94,7 @@ func build(path string, file *yamlfile.Document, settings []byte) (Config, error
 		if err := c.applyStored(settings); err != nil {
 			return c, err
 		}
+		c.FIPS.yieldToVariable()
 	}
 	c.written = file
 	inheritedLabel := c.HSM.TokenLabel
@@ -110,11 +111,7 @@ func build(path string, file *yamlfile.Document, settings []byte) (Config, error
 }
 
 // applyStored applies settings in the JSON format of the node's identity file.
-func (c *Config) applyStored(settings []byte) error {
-	err := c.decodeStored(settings, true)
-	c.FIPS.yieldToVariable()
-	return err
-}
+func (c *Config) applyStored(settings []byte) error { return c.decodeStored(settings, true) }
 
 // checkNewSettings rejects the inexact and ambiguous numbers that applyStored tolerates for an existing node.
 func (c *Config) checkNewSettings(settings []byte) error {
