@@ -43,8 +43,8 @@ type legacyImport struct {
 	master        *upstream.Master
 	commonMasters map[string]*upstream.Master
 
-	// doubtfulFlag names a flag whose file appears to hold more than the value, if there is one.
-	doubtfulFlag string
+	// doubt is why the master or salt file appears to hold more than the value, if one does.
+	doubt error
 }
 
 func (a *app) importLegacyCommand() *cobra.Command {
@@ -135,13 +135,7 @@ func (a *app) readLegacyMaster(ctx context.Context, in *legacyImport) error {
 	}
 	defer clear(salt)
 
-	switch {
-	case !isBareValue(master):
-		in.doubtfulFlag = "--master-file"
-	case !isBareValue(salt):
-		in.doubtfulFlag = "--salt-file"
-	}
-
+	in.doubt = cmp.Or(checkBareValue("--master-file", master), checkBareValue("--salt-file", salt))
 	in.master = upstream.Extract(master, salt)
 	in.commonMasters = map[string]*upstream.Master{}
 	for _, common := range []string{upstream.DefaultSalt, upstream.SpecifiedSalt} {
@@ -160,10 +154,15 @@ func (in *legacyImport) zeroize() {
 // settingSyntax matches JSON, or the name of one of upstream's variables, as in a line of a .env file.
 var settingSyntax = regexp.MustCompile(`^[{\[]\s*"|MASTER_KEY|HKDF_SALT`)
 
-// isBareValue reports whether text is a single line without a variable name, quotation marks or surrounding whitespace.
-func isBareValue(text []byte) bool {
-	_, err := userfile.PIN(text)
-	return err == nil && !settingSyntax.Match(text)
+// checkBareValue requires a single line without a variable name, quotation marks or surrounding whitespace.
+func checkBareValue(flag string, text []byte) error {
+	if settingSyntax.Match(text) {
+		return fmt.Errorf("%s contains a variable name or JSON", flag)
+	}
+	if _, err := userfile.PIN(text); err != nil {
+		return fmt.Errorf("%s: %w", flag, err)
+	}
+	return nil
 }
 
 // legacySurvey summarizes the exported key files, which are read and checked once before anything is imported.
@@ -212,9 +211,8 @@ func (a *app) importLegacy(ctx context.Context, in *legacyImport) error {
 	if err != nil {
 		return err
 	}
-	if found.verified == 0 && in.doubtfulFlag != "" {
-		return usagef("%s contains a variable name, JSON, quotation marks, stray whitespace or several lines; save only "+
-			"the value, or add --check FILE to verify it as it is", in.doubtfulFlag)
+	if found.verified == 0 && in.doubt != nil {
+		return usagef("%v; save only the value, or add --check FILE to verify it as it is", in.doubt)
 	}
 
 	c, err := a.client()
