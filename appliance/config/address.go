@@ -151,7 +151,7 @@ func CheckName(name string) error {
 func (c *Config) nameProblems() (problems []error) {
 	for i, name := range c.Names {
 		if err := CheckName(name); err != nil {
-			problems = append(problems, fmt.Errorf("names[%d]: %w", i, err))
+			problems = append(problems, inSetting(fmt.Sprintf("names[%d]", i), err))
 		}
 	}
 	return problems
@@ -184,12 +184,11 @@ func (c *Config) portProblems() (problems []error) {
 		}
 		port, err := net.DefaultResolver.LookupPort(context.Background(), "tcp", service)
 		if err != nil {
-			problems = append(problems, fmt.Errorf("%s: the port %q is not a number up to 65535", s[0], service))
+			problems = append(problems, settingErrorf(s[0], "the port %q is not a number up to 65535", service))
 		}
 		for _, other := range used {
 			if port != 0 && port == other.port && (name == other.name || unspecified(name) || unspecified(other.name)) {
-				problems = append(problems, fmt.Errorf("%s: port %d is already in use by %s; choose another",
-					s[0], port, other.key))
+				problems = append(problems, settingErrorf(s[0], "port %d is already in use by %s; choose another", port, other.key))
 			}
 		}
 		used = append(used, socket{s[0], name, port})

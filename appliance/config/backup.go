@@ -70,30 +70,30 @@ func (c *BackupConfig) problems() []error {
 	seen := map[string]bool{}
 	for i := range c.Targets {
 		t := &c.Targets[i]
-		bad := func(format string, args ...any) {
-			problems = append(problems, fmt.Errorf("backup.targets[%d]%w", i, fmt.Errorf(format, args...)))
+		bad := func(key, format string, args ...any) {
+			problems = append(problems, settingErrorf(fmt.Sprintf("backup.targets[%d]%s", i, key), format, args...))
 		}
 		if !targetName.MatchString(t.Name) {
-			bad(".name: %q must be 1 to 63 characters from a-z, 0-9 and -", t.Name)
+			bad(".name", "%q must be 1 to 63 characters from a-z, 0-9 and -", t.Name)
 		}
 		if seen[t.Name] {
-			bad(".name: duplicate name %q", t.Name)
+			bad(".name", "duplicate name %q", t.Name)
 		}
 		seen[t.Name] = true
 		switch {
 		case (t.Directory == "") == (t.S3 == nil):
-			bad(": exactly one of 'directory' and 's3' must be set")
+			bad("", "exactly one of 'directory' and 's3' must be set")
 		case t.Directory != "" && !filepath.IsAbs(t.Directory):
-			bad(".directory: %q is not an absolute path", t.Directory)
+			bad(".directory", "%q is not an absolute path", t.Directory)
 		case t.S3 != nil:
 			if _, err := backupfile.NewS3(t.S3.targetConfig(nil)); err != nil {
-				bad(".s3: %w", err)
+				bad(".s3", "%w", err)
 			}
 			if t.S3.SecretKey == "" && !filepath.IsAbs(t.S3.SecretKeyFile) {
-				bad(".s3.secret_key_file: %w", requiredFile(fmt.Sprintf("%q is not an absolute path", t.S3.SecretKeyFile)))
+				bad(".s3.secret_key_file", "%w", requiredFile(fmt.Sprintf("%q is not an absolute path", t.S3.SecretKeyFile)))
 			}
 			if t.S3.CAFile != "" && !filepath.IsAbs(t.S3.CAFile) {
-				bad(".s3.ca_file: %q is not an absolute path", t.S3.CAFile)
+				bad(".s3.ca_file", "%q is not an absolute path", t.S3.CAFile)
 			}
 		}
 	}
@@ -110,7 +110,7 @@ func (c *BackupConfig) fileProblems() []error {
 			continue
 		}
 		if err := t.check(); err != nil {
-			problems = append(problems, fmt.Errorf("backup.targets[%d]: %w", i, err))
+			problems = append(problems, inSetting(fmt.Sprintf("backup.targets[%d]", i), err))
 		}
 	}
 	return problems

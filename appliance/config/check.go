@@ -40,7 +40,7 @@ func (c *Config) StartupProblems() []*Problem {
 	problems := c.unusableValues()
 	for _, f := range [][2]string{{"hsm.pin_file", c.HSM.PINFile}, {"hsm.so_pin_file", c.HSM.SOPINFile}} {
 		if _, err := os.Stat(f[1]); f[1] != "" && errors.Is(err, fs.ErrNotExist) {
-			problems = append(problems, fmt.Errorf(`%s: %s does not exist; restore it, or set the key to ""`, f[0], f[1]))
+			problems = append(problems, settingErrorf(f[0], `%s does not exist; restore it, or set the key to ""`, f[1]))
 		}
 	}
 	return Problems(c.locate(problems...))
@@ -106,18 +106,18 @@ func (c *Config) textWarnings() (list []error) {
 		_, isString := s.Value.(string)
 		switch text, value := c.written.Scalar(s.Key); {
 		case s.Source == SourceSetup:
-			list = append(list, fmt.Errorf(`%s: has no value in the file, so it overrides nothing; write "" or [] to `+
-				"clear the setting", s.Key))
+			list = append(list, settingErrorf(s.Key, `has no value in the file, so it overrides nothing; write "" or [] to `+
+				"clear the setting"))
 		case text != "" && value == nil && s.Source == SourceFile:
-			list = append(list, fmt.Errorf("%s: is read as the text %q; quote it, or remove the key to use the "+
-				"default", s.Key, text))
+			list = append(list, settingErrorf(s.Key, "is read as the text %q; quote it, or remove the key to use the "+
+				"default", text))
 		case text != "" && value == nil && isString && s.textual:
-			list = append(list, fmt.Errorf("%s: %s leaves this optional setting unset; quote it if you mean the "+
-				"text", s.Key, text))
+			list = append(list, settingErrorf(s.Key, "%s leaves this optional setting unset; quote it if you mean the "+
+				"text", text))
 		case !isString && strings.HasPrefix(text, "0") && strings.Trim(text, "01234567") == "" && len(strings.TrimLeft(text, "0")) > 1:
-			list = append(list, fmt.Errorf("%s: is read as the decimal number %v, not as octal; remove the leading zero", s.Key, s.Value))
+			list = append(list, settingErrorf(s.Key, "is read as the decimal number %v, not as octal; remove the leading zero", s.Value))
 		case strings.IndexAny(text, "“”„‘’«") == 0:
-			list = append(list, fmt.Errorf(`%s: the typographic quotes are part of the value; use " instead`, s.Key))
+			list = append(list, settingErrorf(s.Key, `the typographic quotes are part of the value; use " instead`))
 		}
 	}
 	return list

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"net"
 	"os"
@@ -31,35 +30,37 @@ const MaxNodeName = 64
 
 func (c *ClusterConfig) problems() []error {
 	var problems []error
-	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+	bad := func(key, format string, args ...any) {
+		problems = append(problems, settingErrorf(key, format, args...))
+	}
 	if c.Listen == "" {
 		if c.Advertise != "" {
-			bad("cluster.advertise: requires cluster.listen")
+			bad("cluster.advertise", "requires cluster.listen")
 		}
 		return problems
 	}
 	host, _, err := net.SplitHostPort(c.Listen)
 	switch {
 	case err != nil:
-		bad("cluster.listen: %q is not host:port", c.Listen)
+		bad("cluster.listen", "%q is not host:port", c.Listen)
 	case c.Advertise == "" && unspecified(host):
-		bad("cluster.advertise: is required when cluster.listen is a wildcard address")
+		bad("cluster.advertise", "is required when cluster.listen is a wildcard address")
 	}
 	if c.Advertise != "" {
 		if host, port, err := net.SplitHostPort(c.Advertise); err != nil || unspecified(host) || port == "" ||
 			port == "0" {
-			bad("cluster.advertise: %q is not host:port", c.Advertise)
+			bad("cluster.advertise", "%q is not host:port", c.Advertise)
 		}
 	}
 	if len(c.Name) > MaxNodeName {
-		bad("cluster.name: must be at most %d characters", MaxNodeName)
+		bad("cluster.name", "must be at most %d characters", MaxNodeName)
 	}
 	for _, old := range slices.Sorted(maps.Keys(c.AddressMap)) {
 		switch moved := c.AddressMap[old]; {
 		case !entity.ValidNodeAddress(old) || !entity.ValidNodeAddress(moved) || unspecified(hostOf(moved)):
-			bad("cluster.address_map: %q and %q must both be host:port", old, moved)
+			bad("cluster.address_map", "%q and %q must both be host:port", old, moved)
 		case moved != old && c.AddressMap[moved] != "":
-			bad("cluster.address_map: %s is both an old and a new address; move the nodes to unused addresses", moved)
+			bad("cluster.address_map", "%s is both an old and a new address; move the nodes to unused addresses", moved)
 		}
 	}
 	return problems
@@ -68,7 +69,7 @@ func (c *ClusterConfig) problems() []error {
 // unusableValues reports the values that the cluster would not record for this node.
 func (c *ClusterConfig) unusableValues() (problems []error) {
 	if c.Name != "" && !entity.ValidNodeName(c.Name) && (c.Listen == "" || len(c.Name) <= MaxNodeName) {
-		problems = append(problems, fmt.Errorf("cluster.name: %q must have at most %d letters, digits, dots, hyphens "+
+		problems = append(problems, settingErrorf("cluster.name", "%q must have at most %d letters, digits, dots, hyphens "+
 			"and underscores", c.Name, MaxNodeName))
 	}
 	name, port, err := net.SplitHostPort(c.Advertise)
@@ -77,7 +78,7 @@ func (c *ClusterConfig) unusableValues() (problems []error) {
 	}
 	name, _, _ = strings.Cut(strings.TrimSuffix(name, "."), "%")
 	if !entity.ValidNodeAddress(c.Advertise) || CheckName(name) != nil || strings.HasPrefix(name, "*") {
-		problems = append(problems, fmt.Errorf("cluster.advertise: %q must be a DNS name or an IP address, followed "+
+		problems = append(problems, settingErrorf("cluster.advertise", "%q must be a DNS name or an IP address, followed "+
 			"by a port from 1 to 65535", c.Advertise))
 	}
 	return problems

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -218,11 +217,11 @@ const minRequestMemory = 64 << 20
 func (c *LimitsConfig) validate() error {
 	switch {
 	case c.Connections < 0 || c.Connections > 0 && c.Connections < 16:
-		return errors.New("limits.connections: must be at least 16")
+		return settingErrorf("limits.connections", "must be at least 16")
 	case c.Streams < 0 || c.Streams > 0 && c.Streams < 4:
-		return errors.New("limits.streams: must be at least 4")
+		return settingErrorf("limits.streams", "must be at least 4")
 	case c.RequestMemoryBytes < 0 || c.RequestMemoryBytes > 0 && c.RequestMemoryBytes < minRequestMemory:
-		return fmt.Errorf("limits.request_memory_bytes: must be at least %d", minRequestMemory)
+		return settingErrorf("limits.request_memory_bytes", "must be at least %d", minRequestMemory)
 	}
 	return nil
 }
@@ -232,11 +231,11 @@ func (c *LimitsConfig) checkMaximums() error {
 	const maxCount, maxMemory = 1 << 20, 1 << 40
 	switch {
 	case c.Connections > maxCount:
-		return fmt.Errorf("limits.connections: must be at most %d", maxCount)
+		return settingErrorf("limits.connections", "must be at most %d", maxCount)
 	case c.Streams > maxCount:
-		return fmt.Errorf("limits.streams: must be at most %d", maxCount)
+		return settingErrorf("limits.streams", "must be at most %d", maxCount)
 	case c.RequestMemoryBytes > maxMemory:
-		return fmt.Errorf("limits.request_memory_bytes: must be at most %d", int64(maxMemory))
+		return settingErrorf("limits.request_memory_bytes", "must be at most %d", int64(maxMemory))
 	}
 	return nil
 }

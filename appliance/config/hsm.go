@@ -91,7 +91,7 @@ func (c *HSMConfig) ClientConfig() (hsm.Config, *softhsm.Store, error) {
 	}
 	profile, err := c.loadProfile()
 	if err != nil {
-		return hsm.Config{}, nil, fmt.Errorf("hsm.profile: %w", err)
+		return hsm.Config{}, nil, inSetting("hsm.profile", err)
 	}
 	userType, err := c.userType()
 	if err != nil {
@@ -128,7 +128,7 @@ func (c *HSMConfig) checkNotRoot() error {
 func (c *HSMConfig) Library() (library string, store *softhsm.Store, err error) {
 	if c.SoftHSMDir != "" {
 		if err := atomicfile.CheckWritable(c.SoftHSMDir); err != nil { // SoftHSM2 would only report a general error
-			return "", nil, fmt.Errorf("hsm.softhsm_dir: %w", err)
+			return "", nil, inSetting("hsm.softhsm_dir", err)
 		}
 		store, err = softhsm.Open(c.SoftHSMDir)
 		if err != nil {
@@ -152,7 +152,7 @@ func (c *HSMConfig) loadProfile() (*hsm.Profile, error) {
 	case !filepath.IsAbs(c.Profile):
 		return hsm.ProfileNamed(c.Profile)
 	}
-	text, err := host.ReadText(c.Profile, userfile.Config)
+	text, err := host.ReadText(c.Profile, userfile.Text)
 	if err != nil {
 		return nil, err
 	}
@@ -172,11 +172,11 @@ func (c *HSMConfig) problems() []error {
 	problems := c.loginProblems()
 	if c.Profile != "" && !filepath.IsAbs(c.Profile) {
 		if _, err := hsm.ProfileNamed(c.Profile); err != nil {
-			problems = append(problems, fmt.Errorf("hsm.profile: %w; use an absolute path for a profile file", err))
+			problems = append(problems, settingErrorf("hsm.profile", "%w; use an absolute path for a profile file", err))
 		}
 	}
 	if c.Sessions < 0 || c.Sessions > 1024 {
-		problems = append(problems, errors.New("hsm.sessions: must be 0 to 1024"))
+		problems = append(problems, settingErrorf("hsm.sessions", "must be 0 to 1024"))
 	}
 	return problems
 }

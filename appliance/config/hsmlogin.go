@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -55,23 +54,25 @@ func parseUserType(text string) (uint, error) {
 
 // loginProblems validates the settings that select the PKCS#11 token and its user.
 func (c *HSMConfig) loginProblems() (problems []error) {
-	bad := func(text string) { problems = append(problems, errors.New(text)) }
+	bad := func(key, format string, args ...any) {
+		problems = append(problems, settingErrorf(key, format, args...))
+	}
 	if c.TokenLabel == "" && !c.selectsBySerialOrSlot() || len(c.TokenLabel) > 32 ||
 		strings.TrimSpace(c.TokenLabel) != c.TokenLabel {
-		bad("hsm.token_label: must have 1 to 32 characters and no leading or trailing spaces")
+		bad("hsm.token_label", "must have 1 to 32 characters and no leading or trailing spaces")
 	}
 	if serial := c.TokenSerial; len(serial) > maxSerialBytes || strings.TrimSpace(serial) != serial {
-		bad("hsm.token_serial: must have at most 16 characters and no leading or trailing spaces")
+		bad("hsm.token_serial", "must have at most 16 characters and no leading or trailing spaces")
 	}
 	userType, err := c.userType()
 	if err != nil {
 		problems = append(problems, err)
 	}
 	if !c.LogsIn() && (c.PINFile != "" || c.UserType != "") {
-		bad("hsm.login: must not be false if hsm.pin_file or hsm.user_type is set")
+		bad("hsm.login", "must not be false if hsm.pin_file or hsm.user_type is set")
 	}
 	if !c.External() && (c.selectsBySerialOrSlot() || !c.LogsIn() || userType != 0) {
-		bad("hsm.softhsm_dir: cannot be combined with hsm.token_serial, hsm.slot, hsm.login or hsm.user_type")
+		bad("hsm.softhsm_dir", "cannot be combined with hsm.token_serial, hsm.slot, hsm.login or hsm.user_type")
 	}
 	return problems
 }

@@ -27,8 +27,8 @@ func contentOf(key string) (clustersettings.Content, bool) {
 func (c *Config) misplacedContents() (problems []error) {
 	visitStrings(reflect.ValueOf(c), "", func(key, _ string) {
 		if _, ok := contentOf(key); ok {
-			problems = append(problems, fmt.Errorf("%s: is only for cluster settings; put the value in a file and "+
-				"set %s_file", key, key[strings.LastIndex(key, ".")+1:]))
+			problems = append(problems, settingErrorf(key, "is only for cluster settings; put the value in a file and "+
+				"set %s_file", key[strings.LastIndex(key, ".")+1:]))
 		}
 	})
 	return problems
@@ -41,7 +41,7 @@ func (c *Config) contentProblems() (problems []error) {
 		case !ok:
 		case !kind.PEM:
 			if line, err := userfile.PIN([]byte(text)); err != nil || string(line) != text {
-				problems = append(problems, fmt.Errorf("%s: must be one line without surrounding spaces", key))
+				problems = append(problems, settingErrorf(key, "must be one line without surrounding spaces"))
 			}
 		case !kind.Secret:
 			if _, err := certfile.PublicCertificates([]byte(text)); err != nil {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"net"
 
 	"cryptoserve/appliance/internal/host"
@@ -29,7 +28,7 @@ func (c *Config) KMIPEndpoint(listeners []net.Listener) *pki.KMIPEndpoint {
 
 func (c *KMIPConfig) problems() []error {
 	if _, _, err := net.SplitHostPort(c.Listen); c.Listen != "" && err != nil {
-		return []error{fmt.Errorf("kmip.listen: %q is not host:port; use an address such as 0.0.0.0:5696", c.Listen)}
+		return []error{settingErrorf("kmip.listen", "%q is not host:port; use an address such as 0.0.0.0:5696", c.Listen)}
 	}
 	return nil
 }

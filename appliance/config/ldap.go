@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -66,7 +65,7 @@ func (p *ProviderConfig) misplacedKeys() (list []error) {
 		{"check_interval", true, p.CheckInterval != 0}, {"outage_grace", true, p.OutageGrace != 0},
 	} {
 		if k.set && k.directory != p.isDirectory() {
-			list = append(list, fmt.Errorf("%s: does not apply to the preset %q; remove it", k.name, p.Preset))
+			list = append(list, settingErrorf(k.name, "does not apply to the preset %q; remove it", p.Preset))
 		}
 	}
 	return list
@@ -77,12 +76,12 @@ func (p *ProviderConfig) misplacedKeys() (list []error) {
 func (c *SignInConfig) directoryProblems(index int) []error {
 	p := &c.Providers[index]
 	list := p.ldapConfig().Problems()
-	bad := func(text string) { list = append(list, errors.New(text)) }
+	bad := func(key, format string, args ...any) { list = append(list, settingErrorf(key, format, args...)) }
 	if !providerNamePattern.MatchString(p.Name) {
-		bad("name: must have 1 to 32 lowercase letters, digits and hyphens")
+		bad("name", "must have 1 to 32 lowercase letters, digits and hyphens")
 	}
 	if p.Tenant == "" {
-		bad("tenant: must name the tenant of the directory's users, such as default")
+		bad("tenant", "must name the tenant of the directory's users, such as default")
 	}
 	if p.BindPasswordFile+p.BindPassword == "" {
 		missing := requiredFile("must name the file that holds the service account's password")
@@ -92,16 +91,16 @@ func (c *SignInConfig) directoryProblems(index int) []error {
 		switch other := &c.Providers[i]; {
 		case i == index, i > index && other.isDirectory(): // reported once, for the later directory
 		case other.Name == p.Name:
-			bad("name: another provider has the same name")
+			bad("name", "another provider has the same name")
 		case other.isDirectory() && other.Tenant == p.Tenant:
-			bad("tenant: the tenant already has a directory; list the servers of one directory in urls")
+			bad("tenant", "the tenant already has a directory; list the servers of one directory in urls")
 		}
 	}
 	switch interval, grace := p.checkPeriods(); {
 	case interval < time.Second || interval > 24*time.Hour:
-		bad("check_interval: must be between 1s and 24h")
+		bad("check_interval", "must be between 1s and 24h")
 	case grace < interval:
-		bad(fmt.Sprintf("outage_grace: must be at least check_interval, which is %v", interval))
+		bad("outage_grace", "must be at least check_interval, which is %v", interval)
 	}
 	return list
 }
@@ -115,7 +114,7 @@ func (c *SignInConfig) Directories() ([]*users.DirectoryProvider, error) {
 		}
 		servers, err := ldap.New(p.ldapConfig())
 		if err != nil {
-			return nil, fmt.Errorf("sign_in.providers[%d]: %w", i, err)
+			return nil, inSetting(fmt.Sprintf("sign_in.providers[%d]", i), err)
 		}
 		d := &users.DirectoryProvider{Name: p.Name, Tenant: p.Tenant, Directory: servers, Rules: c.Rules()[p.Name]}
 		d.CheckInterval, d.OutageGrace = p.checkPeriods()

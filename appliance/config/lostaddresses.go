@@ -3,7 +3,6 @@ package config
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -137,8 +136,8 @@ func (c *Config) lostAddresses(ctx context.Context, lookup lookupFunc, has func(
 			if net.ParseIP(name) == nil {
 				what += ", to which " + name + " resolves"
 			}
-			list = append(list, fmt.Errorf("%s: this host no longer has the address %s; restore the address, or "+
-				"name the current one in the configuration file", s.key, what))
+			list = append(list, settingErrorf(s.key, "this host no longer has the address %s; restore the address, or "+
+				"name the current one in the configuration file", what))
 		}
 	}
 	return list

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"errors"
-	"fmt"
 	"net"
 
 	"cryptoserve/engine/sensitive"
@@ -23,16 +21,16 @@ type MetricsConfig struct {
 func (c *MetricsConfig) problems() []error {
 	if c.Listen == "" {
 		if c.TokenFile != "" {
-			return []error{errors.New("metrics.token_file: requires metrics.listen")}
+			return []error{settingErrorf("metrics.token_file", "requires metrics.listen")}
 		}
 		return nil
 	}
 	host, _, err := net.SplitHostPort(c.Listen)
 	if err != nil {
-		return []error{fmt.Errorf("metrics.listen: %q is not host:port", c.Listen)}
+		return []error{settingErrorf("metrics.listen", "%q is not host:port", c.Listen)}
 	}
 	if ip := net.ParseIP(host); !c.HasToken() && host != localhost && !ip.IsLoopback() {
-		return []error{errors.New("metrics.token_file: is required unless metrics.listen is a loopback address")}
+		return []error{settingErrorf("metrics.token_file", "is required unless metrics.listen is a loopback address")}
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ func (c *Config) TemporarySettings() (keys []string) {
 func (c *Config) temporaryPaths() (problems []error) {
 	check := func(key, path string) {
 		if path != "" && host.InPrivateTmp(path) {
-			problems = append(problems, fmt.Errorf("%s: %s is in a temporary directory that systemd deletes when the "+
-				"service stops; choose another path", key, path))
+			problems = append(problems, settingErrorf(key, "%s is in a temporary directory that systemd deletes when the "+
+				"service stops; choose another path", path))
 		}
 	}
 

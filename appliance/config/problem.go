@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -46,38 +45,41 @@ func Problems(err error) (list []*Problem) {
 	return list
 }
 
-// keyPrefix matches the key at the start of an error from a section's checks.
-var keyPrefix = regexp.MustCompile(`^([a-z0-9_]+(?:\.[a-z0-9_]+|\[\d+\])*): `)
-
-// detailError is an error with the key removed from its text.
-type detailError struct {
-	error
-	detail string
+// inSetting attributes an error to the setting with the given key. It returns nil for nil.
+func inSetting(key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &yamlfile.Error{Key: key, Err: err}
 }
 
-func (e detailError) Error() string { return e.detail }
-func (e detailError) Unwrap() error { return e.error }
+func settingErrorf(key, format string, args ...any) error {
+	return inSetting(key, fmt.Errorf(format, args...))
+}
 
-// locate converts errors of the form "key: detail" to a joined error of Problems.
+// splitSetting is the inverse of inSetting. The key is empty for any other error.
+func splitSetting(err error) (key string, detail error) {
+	if e, ok := err.(*yamlfile.Error); ok { //nolint:errorlint // a wrapped one may concern another file
+		return e.Key, e.Err
+	}
+	return "", err
+}
+
+// inEntry puts the key of a list entry before the key of an error from inSetting.
+func inEntry(entry string, err error) error {
+	key, detail := splitSetting(err)
+	return inSetting(entry+"."+key, detail)
+}
+
+// locate converts errors from inSetting to a joined error of Problems.
 func (c *Config) locate(problems ...error) error {
 	var list []error
 	for _, err := range yamlfile.Errors(errors.Join(problems...)) {
-		p, text := &Problem{File: c.file}, err.Error()
-		for i := range c.SignIn.Providers { // package signin identifies a provider by its name
-			if rest, ok := strings.CutPrefix(text, fmt.Sprintf("sign_in.provider %q: ", c.SignIn.Providers[i].Name)); ok {
-				text = fmt.Sprintf("sign_in.providers[%d]: %s", i, rest)
-			}
+		p := &Problem{File: c.file}
+		p.Key, p.Err = splitSetting(err)
+		if inner, detail := splitSetting(p.Err); inner != "" && c.inFile(p.Key+"."+inner) {
+			p.Key, p.Err = p.Key+"."+inner, detail
 		}
-		if rest, ok := strings.CutPrefix(text, "sign_in."); ok && !keyPrefix.MatchString(text) {
-			text = "sign_in.providers: " + rest
-		}
-		if m := keyPrefix.FindStringSubmatch(text); m != nil {
-			p.Key, text = m[1], text[len(m[0]):]
-		}
-		if m := keyPrefix.FindStringSubmatch(text); m != nil && c.inFile(p.Key+"."+m[1]) {
-			p.Key, text = p.Key+"."+m[1], text[len(m[0]):]
-		}
-		p.Err = detailError{err, text}
 		if p.Stored = c.source(p.Key) == SourceSetup; c.fromCluster(p.Key) {
 			p.File = ""
 		} else if !p.Stored && c.file != "" && c.written != nil {

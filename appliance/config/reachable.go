@@ -3,7 +3,6 @@ package config
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -24,11 +23,11 @@ func (c *Config) Warnings(ctx context.Context) []*Problem {
 	list := c.textWarnings()
 	if name := hostOf(c.Listen); isLocal(name) && len(c.Proxies) == 0 &&
 		slices.ContainsFunc(c.Names, func(name string) bool { return !isLocal(name) }) {
-		list = append(list, errors.New("listen: is a loopback address, so other hosts cannot connect to the names in "+
+		list = append(list, settingErrorf("listen", "is a loopback address, so other hosts cannot connect to the names in "+
 			"'names' without a local proxy; listen on 0.0.0.0 or on an address of this host"))
 	}
 	if isLocal(hostOf(c.KMIP.Listen)) && !isLocal(hostOf(c.Listen)) {
-		list = append(list, errors.New("kmip.listen: is a loopback address, so KMIP clients on other hosts cannot "+
+		list = append(list, settingErrorf("kmip.listen", "is a loopback address, so KMIP clients on other hosts cannot "+
 			"connect; listen on 0.0.0.0 or on an address of this host"))
 	}
 	return append(Problems(c.locate(list...)), c.AddressWarnings(ctx)...)
@@ -46,7 +45,7 @@ func (c *Config) AddressWarnings(ctx context.Context) []*Problem {
 }
 
 func (c *Config) addressWarnings(ctx context.Context, lookup lookupFunc) (list []error) {
-	warn := func(format string, args ...any) { list = append(list, fmt.Errorf(format, args...)) }
+	warn := func(key, format string, args ...any) { list = append(list, settingErrorf(key, format, args...)) }
 	const unreachable = "so other hosts cannot connect; correct /etc/hosts, or listen on 0.0.0.0 and set "
 	for _, a := range []struct{ key, address, effect string }{
 		{"listen", c.Listen, unreachable + "names"},
@@ -61,9 +60,9 @@ func (c *Config) addressWarnings(ctx context.Context, lookup lookupFunc) (list [
 		}
 		found, err := lookup(ctx, "ip", name)
 		if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
-			warn("%s: this host cannot resolve %s; add the name to DNS, or use an IP address", a.key, name)
+			warn(a.key, "this host cannot resolve %s; add the name to DNS, or use an IP address", name)
 		} else if len(found) > 0 && !slices.ContainsFunc(found, func(ip netip.Addr) bool { return !ip.IsLoopback() }) {
-			warn("%s: %s resolves to the loopback address %s on this host, %s", a.key, name, found[0].Unmap(), a.effect)
+			warn(a.key, "%s resolves to the loopback address %s on this host, %s", name, found[0].Unmap(), a.effect)
 		}
 	}
 	if c.Cluster.Listen == "" {
@@ -76,12 +75,12 @@ func (c *Config) addressWarnings(ctx context.Context, lookup lookupFunc) (list [
 	bound, dialed := hostOf(c.Cluster.Listen), hostOf(c.Cluster.AdvertisedAddress(c.Cluster.Listen))
 	switch {
 	case isLocal(dialed) && (!isLocal(bound) || !isLocal(hostOf(c.Listen))):
-		warn("%s: nodes on other hosts cannot reach %s; use this host's network address or DNS name", key, dialed)
+		warn(key, "nodes on other hosts cannot reach %s; use this host's network address or DNS name", dialed)
 	case isLocal(bound) && !isLocal(dialed):
-		warn("cluster.listen: is a loopback address, so connections to cluster.advertise do not reach it; listen " +
+		warn("cluster.listen", "is a loopback address, so connections to cluster.advertise do not reach it; listen "+
 			"on 0.0.0.0 or on an address of this host")
 	case strings.Contains(dialed, "%"):
-		warn("%s: the IPv6 zone in %s is meaningful only on this host; use a routable address", key, dialed)
+		warn(key, "the IPv6 zone in %s is meaningful only on this host; use a routable address", dialed)
 	}
 	return list
 }

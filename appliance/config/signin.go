@@ -2,6 +2,7 @@ package config
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/url"
 	"reflect"
@@ -104,22 +105,20 @@ type ProviderConfig struct {
 // problems reports all invalid values in the sign_in section.
 func (c *SignInConfig) problems() []error {
 	var list []error
-	bad := func(format string, args ...any) { list = append(list, fmt.Errorf("sign_in."+format, args...)) }
 	if len(c.Providers) == 0 && c.BaseURL == "" {
 		return nil
 	}
 	if u, err := url.Parse(c.BaseURL); (c.BaseURL != "" || c.redirects()) && (err != nil || u.Scheme != "https" ||
 		u.Host == "" || c.BaseURL != "https://"+u.Host) {
-		bad("base_url: must have the form https://HOST[:PORT], without a trailing slash")
+		list = append(list, settingErrorf("sign_in.base_url", "must have the form https://HOST[:PORT], without a trailing slash"))
 	}
 	for i := range c.Providers {
 		p := &c.Providers[i]
-		place := fmt.Sprintf("providers[%d]", i)
 		problems := p.misplacedKeys()
 		if p.isDirectory() {
 			problems = append(problems, c.directoryProblems(i)...)
 		} else if p.ClientSecretFile+p.ClientSecret == "" {
-			bad("%s.client_secret_file: %w", place, requiredFile("must name the file that holds the client secret"))
+			problems = append(problems, inSetting("client_secret_file", requiredFile("must name the file that holds the client secret")))
 		}
 		var mapped []string
 		for _, roles := range p.RoleMapping {
@@ -128,15 +127,19 @@ func (c *SignInConfig) problems() []error {
 		problems = append(problems, p.roleProblems("default_roles", p.DefaultRoles)...)
 		problems = append(problems, p.roleProblems("role_mapping", mapped)...)
 		for _, err := range problems {
-			bad("%s.%w", place, err)
+			list = append(list, inEntry(fmt.Sprintf("sign_in.providers[%d]", i), err))
 		}
 	}
 	stand := sensitive.New([]byte("stands for the login state's key")) // placeholder of key length, 32 bytes
 	defer stand.Destroy()
-	if _, err := c.build(stand, algs.Disabled, func(*ProviderConfig) *credentials { return new(credentials) }); err != nil {
-		for _, problem := range yamlfile.Errors(err) {
-			bad("%w", problem)
+	_, err := c.build(stand, algs.Disabled, func(*ProviderConfig) *credentials { return new(credentials) })
+	for _, problem := range yamlfile.Errors(err) {
+		key := clustersettings.KeyProviders
+		if e, ok := errors.AsType[*signin.ProviderError](problem); ok {
+			i := slices.IndexFunc(c.Providers, func(p ProviderConfig) bool { return p.Name == e.Name })
+			key, problem = fmt.Sprintf("%s[%d]", key, i), e.Err
 		}
+		list = append(list, inSetting(key, problem))
 	}
 	return list
 }
@@ -146,9 +149,9 @@ func (p *ProviderConfig) roleProblems(key string, roles []string) (list []error)
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
 		switch r := entity.Role(role); {
 		case !slices.Contains(entity.Roles, r):
-			list = append(list, fmt.Errorf("%s: unknown role %q", key, role))
+			list = append(list, settingErrorf(key, "unknown role %q", role))
 		case !p.ApplianceRoles && slices.Contains([]entity.Role{entity.Operator, entity.Auditor, entity.Backup}, r):
-			list = append(list, fmt.Errorf("%s: the role %s requires appliance_roles: true", key, role))
+			list = append(list, settingErrorf(key, "the role %s requires appliance_roles: true", role))
 		}
 	}
 	return list
@@ -165,7 +168,7 @@ func (c *SignInConfig) fileProblems() []error {
 		key, _, err := p.readFiles()
 		key.Destroy()
 		if err != nil {
-			list = append(list, fmt.Errorf("sign_in.providers[%d]: %w", i, err))
+			list = append(list, inSetting(fmt.Sprintf("sign_in.providers[%d]", i), err))
 		}
 	}
 	return list
@@ -183,7 +186,7 @@ func (p *ProviderConfig) readFiles() (sensitive.Bytes, *x509.CertPool, error) {
 	}
 	pool, err := readRoots(p.CA, p.CAFile)
 	if err != nil {
-		return clientSecret, nil, fmt.Errorf("ca_file: %w", err)
+		return clientSecret, nil, inSetting("ca_file", err)
 	}
 	return clientSecret, pool, nil
 }

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"cryptoserve/appliance/internal/host"
@@ -111,65 +110,65 @@ func sinkProblems(sinks []SinkConfig, dirs ...string) []error {
 	seen := map[string]bool{}
 	for i := range sinks {
 		c := &sinks[i]
-		bad := func(format string, args ...any) {
-			problems = append(problems, fmt.Errorf("audit.sinks["+strconv.Itoa(i)+"]."+format, args...))
+		bad := func(key, format string, args ...any) {
+			problems = append(problems, settingErrorf(fmt.Sprintf("audit.sinks[%d].%s", i, key), format, args...))
 		}
 		if !targetName.MatchString(c.Name) {
-			bad("name: %q must be 1 to 63 characters from a-z, 0-9 and -", c.Name)
+			bad("name", "%q must be 1 to 63 characters from a-z, 0-9 and -", c.Name)
 		}
 		if seen[c.Name] {
-			bad("name: duplicate name %q", c.Name)
+			bad("name", "duplicate name %q", c.Name)
 		}
 		seen[c.Name] = true
 		if _, err := sink.ParseFormat(c.Format); err != nil {
-			bad("format: %w", err)
+			bad("format", "%w", err)
 		}
 		if !slices.Contains([]string{sinkRELP, sinkHTTPS, sinkSyslog, sinkFile}, c.Kind) {
-			bad("kind: %q must be relp, https, syslog or file", c.Kind)
+			bad("kind", "%q must be relp, https, syslog or file", c.Kind)
 			continue
 		}
 		for _, s := range c.kindSettings() {
 			if s.value != "" && !slices.Contains(strings.Fields(s.kinds), c.Kind) {
-				bad("%s: does not apply to a sink of kind %s", s.name, c.Kind)
+				bad(s.name, "does not apply to a sink of kind %s", c.Kind)
 			}
 			if strings.HasSuffix(s.name, "_file") && s.value != "" && !filepath.IsAbs(s.value) {
-				bad("%s: %q is not an absolute path", s.name, s.value)
+				bad(s.name, "%q is not an absolute path", s.value)
 			}
 		}
 		switch c.Kind {
 		case sinkHTTPS:
 			if err := checkSinkURL(c.URL); err != nil {
-				bad("url: %w", err)
+				bad("url", "%w", err)
 			}
 			if body, err := sink.ParseBody(c.Body); err != nil {
-				bad("body: %w", err)
+				bad("body", "%w", err)
 			} else if format, err := sink.ParseFormat(c.Format); err == nil && body == sink.Elasticsearch &&
 				format == sink.Native {
-				bad("format: must be ecs or ocsf if 'body' is elasticsearch, because native records contain " +
+				bad("format", "must be ecs or ocsf if 'body' is elasticsearch, because native records contain "+
 					"arrays that mix numbers and strings, which Elasticsearch rejects")
 			}
 			if c.OrgID != "" && c.Body != "loki" {
-				bad("org_id: applies only if 'body' is loki")
+				bad("org_id", "applies only if 'body' is loki")
 			} else if c.OrgID != "" && (!lokiTenant.MatchString(c.OrgID) || c.OrgID == "." || c.OrgID == "..") {
-				bad("org_id: %q is not a Loki tenant ID; use up to 150 letters, digits and characters from !-_.*'()", c.OrgID)
+				bad("org_id", "%q is not a Loki tenant ID; use up to 150 letters, digits and characters from !-_.*'()", c.OrgID)
 			}
 			if c.TokenScheme != "" && c.TokenFile+c.Token == "" {
-				bad("token_file: is required with token_scheme")
+				bad("token_file", "is required with token_scheme")
 			}
 		case sinkFile:
 			if err := checkSinkPath(c.Path, dirs); err != nil {
-				bad("path: %w", err)
+				bad("path", "%w", err)
 			}
 		default:
 			if host, port, err := net.SplitHostPort(c.Address); err != nil || host == "" || port == "" {
-				bad("address: %q is not host:port", c.Address)
+				bad("address", "%q is not host:port", c.Address)
 			}
 			if c.Unencrypted && c.CAFile+c.CertificateFile+c.KeyFile+c.CA+c.Certificate+c.Key != "" {
-				bad("unencrypted: conflicts with ca_file, certificate_file and key_file")
+				bad("unencrypted", "conflicts with ca_file, certificate_file and key_file")
 			}
 		}
 		if (c.CertificateFile+c.Certificate == "") != (c.KeyFile+c.Key == "") {
-			bad("certificate_file: %w", fileSettingError{"must be set together with key_file", "must be set together with key"})
+			bad("certificate_file", "%w", fileSettingError{"must be set together with key_file", "must be set together with key"})
 		}
 	}
 	return problems
@@ -216,7 +215,7 @@ func sinkFileProblems(sinks []SinkConfig) []error {
 			err = checkReadable(c.readHMACKey)
 		}
 		if err != nil {
-			problems = append(problems, fmt.Errorf("audit.sinks[%d]: %w", i, err))
+			problems = append(problems, inSetting(fmt.Sprintf("audit.sinks[%d]", i), err))
 		}
 	}
 	return problems

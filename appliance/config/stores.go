@@ -49,49 +49,49 @@ var envEntry = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=[^\x00]*$`)
 func storeProblems(stores []StoreConfig) (problems []error) {
 	seen := map[string]bool{}
 	for i, c := range stores {
-		bad := func(format string, args ...any) {
-			problems = append(problems, fmt.Errorf("hsm.stores[%d].%w", i, fmt.Errorf(format, args...)))
+		bad := func(key, format string, args ...any) {
+			problems = append(problems, settingErrorf(fmt.Sprintf("hsm.stores[%d].%s", i, key), format, args...))
 		}
 		if !entity.ValidPlainName(c.Name) {
-			bad("name: %q must have 1 to 64 lowercase letters, digits or hyphens, and start with a letter", c.Name)
+			bad("name", "%q must have 1 to 64 lowercase letters, digits or hyphens, and start with a letter", c.Name)
 		} else if seen[c.Name] {
-			bad("name: duplicate name %q", c.Name)
+			bad("name", "duplicate name %q", c.Name)
 		}
 		seen[c.Name] = true
 		if !filepath.IsAbs(c.Module) {
-			bad("module: %q is not an absolute path", c.Module)
+			bad("module", "%q is not an absolute path", c.Module)
 		}
 		if token, err := p11uri.ParseToken(c.Token); err != nil {
-			bad("token: %w", err)
+			bad("token", "%w", err)
 		} else if len(token.Label) > 32 || len(token.Serial) > maxSerialBytes {
-			bad("token: the label must have at most 32 characters, and the serial number at most 16")
+			bad("token", "the label must have at most 32 characters, and the serial number at most 16")
 		}
 		if _, err := parseUserType(c.UserType); err != nil {
-			bad("user_type: %w", err)
+			bad("user_type", "%w", err)
 		}
 		switch {
 		case !c.logsIn() && (c.PINFile != "" || c.UserType != ""):
-			bad("login: must not be false if pin_file or user_type is set")
+			bad("login", "must not be false if pin_file or user_type is set")
 		case c.logsIn() && !filepath.IsAbs(c.PINFile):
-			bad("pin_file: %q is not an absolute path; if the token needs no PIN, set login to false", c.PINFile)
+			bad("pin_file", "%q is not an absolute path; if the token needs no PIN, set login to false", c.PINFile)
 		}
 		if len(c.Tenants) == 0 {
-			bad("tenants: must list the tenants that may use the store")
+			bad("tenants", "must list the tenants that may use the store")
 		}
 		for _, tenant := range c.Tenants {
 			if !entity.ValidPlainName(tenant) {
-				bad("tenants: %q is not a tenant name", tenant)
+				bad("tenants", "%q is not a tenant name", tenant)
 			}
 		}
 		if c.Sessions < 0 || c.Sessions > 1024 {
-			bad("sessions: must be 0 to 1024")
+			bad("sessions", "must be 0 to 1024")
 		}
 		if c.CallTimeout < 0 {
-			bad("call_timeout: must not be negative")
+			bad("call_timeout", "must not be negative")
 		}
 		for j, entry := range c.Env {
 			if !envEntry.MatchString(entry) {
-				bad("env[%d]: must have the form NAME=VALUE", j) // the value may be a secret
+				bad(fmt.Sprintf("env[%d]", j), "must have the form NAME=VALUE") // the value may be a secret
 			}
 		}
 	}

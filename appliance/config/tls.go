@@ -1,8 +1,6 @@
 package config
 
 import (
-	"errors"
-	"fmt"
 	"strings"
 
 	"cryptoserve/appliance/internal/datadir"
@@ -45,22 +43,22 @@ func (c *TLSConfig) problems() (problems []error) {
 	case "", ClientCertificatesOff, ClientCertificatesRequest:
 	default:
 		problems = append(problems,
-			fmt.Errorf("tls.client_certificates: %q must be 'off' or 'request'", c.ClientCertificates))
+			settingErrorf("tls.client_certificates", "%q must be 'off' or 'request'", c.ClientCertificates))
 	}
 	switch pki.DefaultCertificate(c.DefaultCertificate) {
 	case "", pki.DefaultAuto, pki.DefaultExternal, pki.DefaultCluster:
 	default:
 		problems = append(problems,
-			fmt.Errorf("tls.default_certificate: %q must be 'auto', 'external' or 'cluster'", c.DefaultCertificate))
+			settingErrorf("tls.default_certificate", "%q must be 'auto', 'external' or 'cluster'", c.DefaultCertificate))
 	}
 	if c.KeyFile != "" && c.CertificateFile == "" {
-		problems = append(problems, errors.New("tls.certificate_file: is required with tls.key_file"))
+		problems = append(problems, settingErrorf("tls.certificate_file", "is required with tls.key_file"))
 	}
 	if c.PasswordFile != "" && c.CertificateFile == "" {
-		problems = append(problems, errors.New("tls.certificate_file: is required with tls.password_file"))
+		problems = append(problems, settingErrorf("tls.certificate_file", "is required with tls.password_file"))
 	}
 	if _, err := certfile.ParseName(c.Subject, ""); err != nil {
-		problems = append(problems, fmt.Errorf("tls.subject: %w", err))
+		problems = append(problems, inSetting("tls.subject", err))
 	}
 	return problems
 }
@@ -82,11 +80,11 @@ func (c *Config) certificateWarnings() (list []error) {
 	files := c.certificateFiles()
 	if files.Optional {
 		if err := files.Check(); err != nil {
-			list = append(list, fmt.Errorf("tls: the installed certificate is invalid: %w", err))
+			list = append(list, settingErrorf("tls", "the installed certificate is invalid: %w", err))
 		}
 	}
 	if names := files.Uncovered(c.Names); len(names) > 0 {
-		list = append(list, fmt.Errorf("names: %s is not valid for %s; have it reissued, or these names get a "+
+		list = append(list, settingErrorf("names", "%s is not valid for %s; have it reissued, or these names get a "+
 			"certificate from the cluster CA", files.Certificate, strings.Join(names, ", ")))
 	}
 	return list

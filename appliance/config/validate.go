@@ -13,19 +13,20 @@ import (
 	"cryptoserve/softhsm"
 )
 
-// valueProblems reports the values that prevent a node from starting, in field order. Each error has the form
-// "key: detail".
+// valueProblems reports the values that prevent a node from starting, in field order.
 func (c *Config) valueProblems() error {
 	var problems []error
-	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
+	bad := func(key, format string, args ...any) {
+		problems = append(problems, settingErrorf(key, format, args...))
+	}
 	if c.Version != Version {
-		bad("version: %d is not supported; use %d", c.Version, Version)
+		bad("version", "%d is not supported; use %d", c.Version, Version)
 	}
 	if !filepath.IsAbs(c.DataDir) {
-		bad("data_dir: %q is not an absolute path", c.DataDir)
+		bad("data_dir", "%q is not an absolute path", c.DataDir)
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
-		bad("listen: %q is not host:port", c.Listen)
+		bad("listen", "%q is not host:port", c.Listen)
 	}
 	problems = append(problems, c.portProblems()...)
 	problems = append(problems, inSetting("service_name", c.checkServiceName()))
@@ -33,17 +34,17 @@ func (c *Config) valueProblems() error {
 		problems = append(problems, inSetting("previous_service_names", checkServiceHost(name)))
 	}
 	if _, err := c.ProxyNetworks(); err != nil {
-		bad("proxies: %w", err)
+		bad("proxies", "%w", err)
 	}
 	if _, err := c.ProxyProtocolNetworks(); err != nil {
-		bad("proxy_protocol: %w", err)
+		bad("proxy_protocol", "%w", err)
 	}
 	problems = append(problems, c.TLS.problems()...)
 	problems = append(problems, c.HSM.problems()...)
 	problems = append(problems, storeProblems(c.HSM.Stores)...)
 	notNegative := func(name string, d time.Duration) {
 		if d < 0 {
-			bad("%s: must not be negative", name)
+			bad(name, "must not be negative")
 		}
 	}
 	notNegative("hsm.call_timeout", c.HSM.CallTimeout)
@@ -54,49 +55,49 @@ func (c *Config) valueProblems() error {
 		problems = append(problems, err)
 	}
 	if _, err := c.Audit.ParseDurability(); err != nil {
-		bad("audit.durability: %w", err)
+		bad("audit.durability", "%w", err)
 	}
 	if c.Audit.Dir != "" && !filepath.IsAbs(c.Audit.Dir) {
-		bad("audit.dir: %q is not an absolute path", c.Audit.Dir)
+		bad("audit.dir", "%q is not an absolute path", c.Audit.Dir)
 	}
 	if c.Audit.SegmentBytes != 0 && c.Audit.SegmentBytes < 4<<20 {
-		bad("audit.segment_bytes: must be at least 4194304")
+		bad("audit.segment_bytes", "must be at least 4194304")
 	}
 	notNegative("audit.searchable", c.Audit.Searchable)
 	notNegative("audit.keep", c.Audit.Keep)
 	switch keep := c.Audit.Keep; {
 	case keep <= 0:
 	case keep < 24*time.Hour && c.HSM.SoftHSMDir == "":
-		bad("audit.keep: must be at least 24h, or 0 to keep all records; shorter periods are for development and " +
+		bad("audit.keep", "must be at least 24h, or 0 to keep all records; shorter periods are for development and "+
 			"require hsm.softhsm_dir")
 	case c.Audit.Searchable > keep:
-		bad("audit.searchable: must not exceed audit.keep")
+		bad("audit.searchable", "must not exceed audit.keep")
 	}
 	if name := c.Audit.Archive; name != "" && !targetName.MatchString(name) { // see CheckCluster for a missing target
-		bad("audit.archive: must be the name of a target in backup.targets")
+		bad("audit.archive", "must be the name of a target in backup.targets")
 	}
 	problems = append(problems, witnessProblems(c.Audit.Witnesses)...)
 	problems = append(problems, sinkProblems(c.Audit.Sinks, c.DataDir, c.AuditDir())...)
 	if c.Keys.Cached < 0 {
-		bad("keys.cached: must not be negative")
+		bad("keys.cached", "must not be negative")
 	}
 	notNegative("keys.idle", c.Keys.Idle)
 	notNegative("keys.destroy_minimum", c.Keys.MinimumDestroyWait())
 	if c.Keys.MinimumDestroyWait() < 24*time.Hour && c.HSM.SoftHSMDir == "" {
-		bad("keys.destroy_minimum: must be at least 24h; shorter periods are for development and require " +
+		bad("keys.destroy_minimum", "must be at least 24h; shorter periods are for development and require "+
 			"hsm.softhsm_dir")
 	}
 	problems = append(problems, c.Cluster.problems()...)
 	problems = append(problems, c.Backup.problems()...)
 	if mode, err := c.FIPS.EffectiveMode(); err != nil {
-		bad("fips.mode: %w", err)
+		bad("fips.mode", "%w", err)
 	} else if c.FIPS.ValidatedOnly && mode != algs.Enabled {
-		bad("fips.validated_only: requires fips.mode 'enabled', but the mode is '%s'; change one of them", mode)
+		bad("fips.validated_only", "requires fips.mode 'enabled', but the mode is '%s'; change one of them", mode)
 	} else if c.KMIP.AllowLegacyTLS && mode == algs.Enabled {
-		bad("kmip.allow_legacy_tls: cannot be combined with fips.mode 'enabled'; change one of them")
+		bad("kmip.allow_legacy_tls", "cannot be combined with fips.mode 'enabled'; change one of them")
 	}
 	if _, err := host.ParseLogLevel(c.Log.Level); err != nil {
-		bad("log.level: %w", err)
+		bad("log.level", "%w", err)
 	}
 	problems = append(problems, c.Metrics.problems()...)
 	problems = append(problems, c.SignIn.problems()...)
@@ -110,11 +111,7 @@ func (c *Config) valueProblems() error {
 // CheckFiles reports all configured files that are missing or unusable.
 func (c *Config) CheckFiles() error {
 	var problems []error
-	bad := func(field string, err error) {
-		if err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", field, err))
-		}
-	}
+	bad := func(key string, err error) { problems = append(problems, inSetting(key, err)) }
 	for _, d := range []struct{ key, path string }{{"data_dir", c.DataDir}, {"audit.dir", c.Audit.Dir}} {
 		if info, err := os.Stat(d.path); err == nil && !info.IsDir() {
 			bad(d.key, fmt.Errorf("%s is not a directory", d.path))
@@ -169,12 +166,4 @@ func (c *Config) CheckFiles() error {
 	problems = append(problems, c.SignIn.fileProblems()...)
 	problems = append(problems, c.WorkloadIdentity.fileProblems()...)
 	return errors.Join(problems...)
-}
-
-// inSetting prefixes an error with the name of its setting. It returns nil for nil.
-func inSetting(name string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s: %w", name, err)
 }

@@ -47,7 +47,7 @@ func (c *VaultConfig) problems() []error {
 		default:
 			continue
 		}
-		list = append(list, fmt.Errorf("vault.transit_mounts[%d]: %s", i, problem))
+		list = append(list, settingErrorf(fmt.Sprintf("vault.transit_mounts[%d]", i), "%s", problem))
 	}
 	return list
 }

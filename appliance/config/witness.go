@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -30,25 +29,25 @@ type WitnessConfig struct {
 func witnessProblems(witnesses []WitnessConfig) (problems []error) {
 	seen := map[string]bool{}
 	for i, c := range witnesses {
-		bad := func(format string, args ...any) {
-			problems = append(problems, fmt.Errorf("audit.witnesses["+strconv.Itoa(i)+"]."+format, args...))
+		bad := func(key, format string, args ...any) {
+			problems = append(problems, settingErrorf(fmt.Sprintf("audit.witnesses[%d].%s", i, key), format, args...))
 		}
 		if _, err := checkpoint.NewWitnessVerifier(c.Key); err != nil {
-			bad("key: %w", err)
+			bad("key", "%w", err)
 		} else if seen[c.Key] {
-			bad("key: duplicate key %q", c.Key)
+			bad("key", "duplicate key %q", c.Key)
 		}
 		seen[c.Key] = true
 		u, err := url.Parse(c.URL)
 		switch {
 		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.RawQuery != "" ||
 			u.User != nil:
-			bad("url: %q is not a URL such as https://witness.example", c.URL)
+			bad("url", "%q is not a URL such as https://witness.example", c.URL)
 		case strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), witness.AddPath):
-			bad("url: must not end with %s, because the node appends that path", witness.AddPath)
+			bad("url", "must not end with %s, because the node appends that path", witness.AddPath)
 		}
 		if c.CAFile != "" && !filepath.IsAbs(c.CAFile) {
-			bad("ca_file: %q is not an absolute path", c.CAFile)
+			bad("ca_file", "%q is not an absolute path", c.CAFile)
 		}
 	}
 	return problems
@@ -98,7 +97,7 @@ func (c *WitnessConfig) Open() notary.Witness {
 func (c *WitnessConfig) client() (*http.Client, error) {
 	roots, err := readRoots("", c.CAFile)
 	if err != nil {
-		return nil, fmt.Errorf("ca_file: %w", err)
+		return nil, inSetting("ca_file", err)
 	}
 	return &http.Client{
 		Timeout: witnessTimeout,

@@ -31,10 +31,10 @@ func (c *WorkloadIdentityConfig) problems() []error {
 	var list []error
 	for i, d := range c.Discovery {
 		if _, err := signin.NewKeySet(d.Issuer, nil); err != nil {
-			list = append(list, fmt.Errorf("workload_identity.discovery[%d].issuer: %w", i, err))
+			list = append(list, inSetting(fmt.Sprintf("workload_identity.discovery[%d].issuer", i), err))
 		}
 		if slices.ContainsFunc(c.Discovery[:i], func(o DiscoveryConfig) bool { return o.Issuer == d.Issuer }) {
-			list = append(list, fmt.Errorf("workload_identity.discovery[%d].issuer: is listed more than once", i))
+			list = append(list, settingErrorf(fmt.Sprintf("workload_identity.discovery[%d].issuer", i), "is listed more than once"))
 		}
 	}
 	return list
@@ -45,7 +45,7 @@ func (c *WorkloadIdentityConfig) fileProblems() []error {
 	var list []error
 	for i, d := range c.Discovery {
 		if _, err := readRoots(d.CA, d.CAFile); err != nil {
-			list = append(list, fmt.Errorf("workload_identity.discovery[%d].ca_file: %w", i, err))
+			list = append(list, inSetting(fmt.Sprintf("workload_identity.discovery[%d].ca_file", i), err))
 		}
 	}
 	return list
@@ -63,7 +63,7 @@ func (c *WorkloadIdentityConfig) Open() map[string]auth.FetchKeys {
 func (d DiscoveryConfig) fetch(ctx context.Context) ([]byte, error) {
 	roots, err := readRoots(d.CA, d.CAFile)
 	if err != nil {
-		return nil, fmt.Errorf("ca_file: %w", err)
+		return nil, inSetting("ca_file", err)
 	}
 	keys, err := signin.NewKeySet(d.Issuer, roots)
 	if err != nil {

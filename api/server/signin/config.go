@@ -129,13 +129,20 @@ var (
 	azureMultiTenantIssuer = regexp.MustCompile(`^https://[^/]*microsoftonline[^/]*/(common|organizations|consumers)(/|$)`)
 )
 
+// ProviderError is a problem with the configuration of one provider.
+type ProviderError struct {
+	Name string
+	Err  error
+}
+
+func (e *ProviderError) Error() string { return fmt.Sprintf("provider %q: %v", e.Name, e.Err) }
+func (e *ProviderError) Unwrap() error { return e.Err }
+
 // normalize returns a validated copy of the configuration with the preset's defaults applied. The error joins all
 // problems found and contains no secrets.
 func (p ProviderConfig) normalize(loopback bool) (ProviderConfig, error) {
 	var problems []error
-	report := func(err error) {
-		problems = append(problems, fmt.Errorf("provider %q: %w", p.Name, err))
-	}
+	report := func(err error) { problems = append(problems, &ProviderError{p.Name, err}) }
 	bad := func(key, format string, args ...any) { report(settingError{key, fmt.Errorf(format, args...)}) }
 
 	if !namePattern.MatchString(p.Name) {

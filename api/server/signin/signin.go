@@ -156,7 +156,7 @@ func newProvider(raw ProviderConfig, c *Config) (*provider, error) {
 	}
 	p := &provider{ProviderConfig: settled, callback: c.Callback(settled.Name)}
 	if err := checkURL(p.callback, c.Loopback); err != nil {
-		return nil, fmt.Errorf("provider %q: the callback %w", p.Name, err)
+		return nil, &ProviderError{p.Name, fmt.Errorf("the callback %w", err)}
 	}
 	p.outage = newTransport(p.RootCAs, c.Timeout)
 	client := newClient(p.outage, p.Ready, c.Timeout)

@@ -20,6 +20,7 @@ import (
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/service/users"
+	"cryptoserve/engine/sys/yamlfile"
 )
 
 // Limits on waiting for the directory.
@@ -80,24 +81,26 @@ var (
 	placeholderPattern = regexp.MustCompile(`%[sudU{(]|\{\{|\{[\w.]+\}`)
 )
 
-// Problems returns all invalid settings. Each message starts with the setting's key in the configuration file.
+// Problems returns all invalid settings. Each is a *yamlfile.Error with the key in the configuration file.
 func (c Config) Problems() (list []error) {
-	bad := func(format string, args ...any) { list = append(list, fmt.Errorf(format, args...)) }
+	bad := func(key, format string, args ...any) {
+		list = append(list, &yamlfile.Error{Key: key, Err: fmt.Errorf(format, args...)})
+	}
 	checkDN := func(key, dn string) {
 		if _, err := foldDN(dn); err != nil {
-			bad("%s: %q is not a distinguished name; use the form ou=staff,dc=example,dc=org", key, dn)
+			bad(key, "%q is not a distinguished name; use the form ou=staff,dc=example,dc=org", dn)
 		}
 	}
 	if len(c.URLs) == 0 {
-		bad("urls: must list at least one server, such as ldaps://dc1.example.org")
+		bad("urls", "must list at least one server, such as ldaps://dc1.example.org")
 	}
 	for i, text := range c.URLs {
 		if _, ok := parseServer(text); !ok { // the text is not quoted, because it may contain a password
-			bad("urls[%d]: must have the form ldaps://HOST[:PORT], or ldap://HOST[:PORT] for StartTLS", i)
+			bad(fmt.Sprintf("urls[%d]", i), "must have the form ldaps://HOST[:PORT], or ldap://HOST[:PORT] for StartTLS")
 		}
 	}
 	if c.BindDN == "" {
-		bad("bind_dn: must name the service account that searches the directory")
+		bad("bind_dn", "must name the service account that searches the directory")
 	} else if !c.ActiveDirectory { // Active Directory also accepts NAME@DOMAIN and DOMAIN\NAME
 		checkDN("bind_dn", c.BindDN)
 	}
@@ -108,36 +111,36 @@ func (c Config) Problems() (list []error) {
 	c = c.withDefaults()
 	for _, f := range [][2]string{{"user_filter", c.UserFilter}, {"group_filter", c.GroupFilter}} {
 		if _, err := goldap.CompileFilter(f[1]); err != nil {
-			bad("%s: %q is not an LDAP filter; use the form (objectClass=person)", f[0], f[1])
+			bad(f[0], "%q is not an LDAP filter; use the form (objectClass=person)", f[1])
 		} else if placeholderPattern.MatchString(f[1]) {
-			bad("%s: must not contain a placeholder; the node adds the condition on the name or member itself", f[0])
+			bad(f[0], "must not contain a placeholder; the node adds the condition on the name or member itself")
 		}
 	}
 	for _, name := range c.NameAttributes {
 		if !attributePattern.MatchString(name) {
-			bad("name_attributes: %q is not an attribute name", name)
+			bad("name_attributes", "%q is not an attribute name", name)
 		}
 	}
 	if !attributePattern.MatchString(c.IDAttribute) {
-		bad("id_attribute: %q is not an attribute name", c.IDAttribute)
+		bad("id_attribute", "%q is not an attribute name", c.IDAttribute)
 	}
 	if len(c.RoleMapping) == 0 && len(c.DefaultRoles) == 0 {
-		bad("role_mapping: no user could log in; map a group to a role, or remove the provider to end its users' access")
+		bad("role_mapping", "no user could log in; map a group to a role, or remove the provider to end its users' access")
 	}
 	base, baseErr := foldDNWith(c.GroupBaseDN, users.FoldName)
 	for _, group := range slices.Sorted(maps.Keys(c.RoleMapping)) {
 		checkDN("role_mapping", group)
 		dn, err := foldDNWith(group, users.FoldName)
 		if err == nil && baseErr == nil && !strings.HasSuffix(","+dn, ","+base) {
-			bad("role_mapping: the group %q is not under %q; set group_base_dn to an entry above all groups",
+			bad("role_mapping", "the group %q is not under %q; set group_base_dn to an entry above all groups",
 				group, c.GroupBaseDN)
 		}
 		if len(c.RoleMapping[group]) == 0 {
-			bad("role_mapping: the group %q must map to at least one role", group)
+			bad("role_mapping", "the group %q must map to at least one role", group)
 		}
 	}
 	if c.Timeout < 100*time.Millisecond || c.Timeout > LoginTimeout {
-		bad("timeout: must be between 100ms and %v", LoginTimeout)
+		bad("timeout", "must be between 100ms and %v", LoginTimeout)
 	}
 	return list
 }
