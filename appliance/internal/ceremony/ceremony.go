@@ -69,11 +69,11 @@ func RecoveryFingerprint(c *entity.Custodians) string {
 func Read(path string) (*entity.Custodians, error) {
 	m, err := ReadManifest(path)
 	if errors.Is(err, backupfile.ErrNotBackup) {
-		text, err := host.ReadText(path, userfile.Config)
+		text, err := host.ReadText(path, userfile.Text)
 		if err != nil {
 			return nil, err
 		}
-		return custodian.Decode(text)
+		return custodian.Decode(userfile.PEM(text))
 	}
 	if err != nil {
 		return nil, err

@@ -4,7 +4,6 @@
 // Each function either normalizes its input or returns an error with the position, the problem and a fix:
 //
 //	Text      UTF-8 with LF line endings and no byte-order mark; decodes UTF-16 that has a mark
-//	Config    like Text, but rejects no-break spaces in YAML syntax
 //	JSON      like Text, then strictly decodes into a value
 //	PEM       like Text, with each line trimmed; other data is unchanged
 //	Password  like Text, without trailing line breaks

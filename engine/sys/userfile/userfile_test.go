@@ -59,7 +59,6 @@ func TestFormsOfAFileReadAsTheCleanOne(t *testing.T) {
 		{"password", "grüner-Käse-😀\n", "grüner-Käse-😀", userfile.Password},
 		{"PIN", "12 34\n", "12 34", userfile.PIN},
 		{"token", "Bearer abc.def-_ \n", "abc.def-_", readToken},
-		{"YAML", "a:\n  b: ü\n", "a:\n  b: ü\n", userfile.Config},
 		{"PEM", certificate, certificate, readPEM},
 		{"base64", " " + encoded + "\n", string(frame), readBase64},
 		{"base64 in JSON", `{"ciphertext": "` + encoded + "\"}\n", string(frame), readBase64},
@@ -123,20 +122,6 @@ func TestTokenIsOneWord(t *testing.T) {
 		if got, err := userfile.Token([]byte(text)); err == nil {
 			t.Errorf("%q is taken as %q", text, got)
 		}
-	}
-}
-
-func TestConfigRejectsNoBreakSpacesInYAMLSyntax(t *testing.T) {
-	for _, line := range []string{"a:_1", "__a: 1", " _a: 1", "a: 1_", "a_: 1", "a: [x,_y]", "-_x", "a: x_# y", "a: _x", "_# x"} {
-		_, err := userfile.Config([]byte("b: 1\n" + strings.ReplaceAll(line, "_", "\u00a0") + "\n"))
-		if e, ok := errors.AsType[*userfile.Error](err); !ok || e.Line != 2 || !strings.Contains(e.Problem, "no-break space") {
-			t.Errorf("%s: got %v, want an error that names the no-break space in line 2", line, err)
-		}
-	}
-
-	const inValues = "# Note:\u00a0x\ngroup: Team\u00a0A\n"
-	if got, err := userfile.Config([]byte(inValues)); err != nil || string(got) != inValues {
-		t.Errorf("got %q, %v, want comments and values unchanged", got, err)
 	}
 }
 

@@ -58,6 +58,8 @@ func convertScalar(from *yaml.Node) (*node, error) {
 	switch {
 	case from.Style&^yaml.TaggedStyle != 0, from.Style == yaml.TaggedStyle && from.Tag == "!!str":
 		return &node{text: text, value: text}, nil
+	case misplacedSpace.MatchString(text):
+		return nil, &Error{Line: from.Line, Err: falseSpaceError(text)}
 	case isAbsent(from) && from.Anchor != "":
 		return nil, &Error{Line: from.Line, Err: errors.New("the anchor has no value; quote a value that starts with &")}
 	}
@@ -146,6 +148,9 @@ func (c *converter) entry(fromKey, fromValue *yaml.Node, inBraces bool) (*node, 
 	}
 	if key.kind != scalar {
 		return nil, &Error{Line: key.line, Err: errors.New("a key must be a single value; quote text that starts with a bracket or a brace")}
+	}
+	if fromKey.Style == 0 && falseSpace.MatchString(fromKey.Value) {
+		return nil, &Error{Line: key.line, Err: falseSpaceError(key.text)}
 	}
 	if inBraces && fromKey.Style == 0 && isAbsent(fromValue) {
 		if m := compactEntry.FindStringSubmatch(key.text); m != nil {

@@ -102,7 +102,7 @@ func Parse(data []byte) (*Document, error) {
 // ParseAll returns the documents of a file that are not empty, or ErrEmpty. It omits each top-level key that starts
 // with "x-" and defines an anchor.
 func ParseAll(data []byte) ([]*Document, error) {
-	text, err := userfile.Config(data)
+	text, err := userfile.Text(data)
 	if e, ok := errors.AsType[*userfile.Error](err); ok {
 		return nil, &Error{Line: max(e.Line, 1), Err: fmt.Errorf("%s; %s", e.Problem, e.Hint)}
 	} else if err != nil {

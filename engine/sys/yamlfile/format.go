@@ -12,9 +12,30 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Marshal returns a value with yaml tags, or a *yaml.Node, as a document whose long lines are not folded.
+// Marshal returns a value with yaml tags, or a *yaml.Node, as a document that Parse reads back. Long lines are not folded.
 func Marshal(value any, options ...yaml.Option) ([]byte, error) {
-	return yaml.Dump(value, yaml.WithLineWidth(-1), yaml.WithQuotePreference(yaml.QuoteDouble), yaml.Options(options...))
+	layout := yaml.Options(yaml.WithLineWidth(-1), yaml.WithQuotePreference(yaml.QuoteDouble), yaml.Options(options...))
+	text, err := yaml.Dump(value, layout)
+	if err != nil || !hardToSee.Match(text) {
+		return text, err
+	}
+
+	var root yaml.Node
+	if err := yaml.Load(text, &root); err != nil {
+		return nil, err
+	}
+	quoteHardToSee(&root)
+	text, err = yaml.Dump(&root, layout)
+	return hardToSee.ReplaceAllFunc(text, escape), err
+}
+
+func quoteHardToSee(n *yaml.Node) {
+	if hardToSee.MatchString(n.Value) {
+		n.Style = yaml.DoubleQuotedStyle
+	}
+	for _, child := range n.Content {
+		quoteHardToSee(child)
+	}
 }
 
 // Format returns the JSON form of a struct or map as a document in a fixed layout, so that equal values have equal
@@ -40,11 +61,13 @@ func format(value any, style yaml.Style) string {
 	if text, err = Marshal(roots[0], yaml.WithCompactSeqIndent(false)); err != nil {
 		return err.Error()
 	}
-	return hardToSee.ReplaceAllStringFunc(string(text), escape)
+	return string(text)
 }
 
-// escape returns the escape sequence of a character in double quotes, where setStyle leaves all text that is not ASCII.
-func escape(character string) string { return strings.Trim(strconv.QuoteToASCII(character), `"`) }
+// escape returns the escape sequence of a character in double quotes.
+func escape(character []byte) []byte {
+	return []byte(strings.Trim(strconv.QuoteToASCII(string(character)), `"`))
+}
 
 var (
 	// hardToSee matches characters that the library writes literally, but that mislead a reader or that Parse rejects.

@@ -52,3 +52,13 @@ hsm:
 		t.Errorf("got:\n%swant:\n%s", got, released)
 	}
 }
+
+func TestMarshalRoundTrip(t *testing.T) {
+	for _, want := range []string{"a\u00a0: b", "\u00a0a", "a\u00a0b", "\ufffd", "a\u2028b", "a\ufffd\nb\n"} {
+		var got map[string]string
+		text, _ := Marshal(map[string]string{want: want})
+		if err := read(string(text), &got); err != nil || got[want] != want {
+			t.Errorf("%q: read back %q, %v", text, got, err)
+		}
+	}
+}

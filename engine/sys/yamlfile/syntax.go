@@ -71,6 +71,7 @@ func isAbsent(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Value =
 func syntaxError(text string, e *yaml.LoadError) error {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	line, problem := min(max(e.Mark.Line, 1), len(lines)), e.Message
+	hint := falseSpaceHint(lines[:line])
 	switch start := e.ContextMark.Line; {
 	case e.Stage == yaml.ComposerStage: // the message contains the alias, which may be an unquoted password
 		return &Error{Line: line, Err: errUndefinedAlias}
@@ -84,5 +85,5 @@ func syntaxError(text string, e *yaml.LoadError) error {
 	default:
 		problem += fmt.Sprintf(" %s that starts on line %d", e.ContextMsg, start)
 	}
-	return &Error{Line: line, Err: fmt.Errorf("invalid YAML: %s", problem)}
+	return &Error{Line: line, Err: fmt.Errorf("invalid YAML: %s%s", problem, hint)}
 }

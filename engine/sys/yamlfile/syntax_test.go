@@ -22,6 +22,10 @@ func TestTextIsReadAsWritten(t *testing.T) {
 		`label: "\\ud83d\\ude00"`:              `\ud83d\ude00`,
 		"{\"label\": \"a\u0085\u2028 \x7f\"}":  "a\u0085\u2028 \x7f",
 		"{\"label\": \"a: \u00a0b\"}":          "a: \u00a0b",
+		"label: 'a\u00a0: b' # c\u00a0: d":     "a\u00a0: b",
+		"label: \"\u00a0a\u00a0: b\"":          "\u00a0a\u00a0: b",
+		"label: |\n  a\u00a0: b\n":             "a\u00a0: b",
+		"label: a,\u00a0b\u00a0c":              "a,\u00a0b\u00a0c",
 		"{label:a}":                            "a",
 		"{\n\t\"label\": \"a\"\n}\n\t\n":       "a",
 	} {
@@ -100,5 +104,18 @@ func TestAnyFileIsUsedCompletelyOrRejectedWithALine(t *testing.T) {
 func TestCodeFenceIsNamed(t *testing.T) {
 	if err := read("```yaml\nlabel: a\n```\n", new(sample)); !strings.Contains(fmt.Sprint(err), "code fence") {
 		t.Errorf("got %v, want an error that mentions the code fence", err)
+	}
+}
+
+func TestNoBreakSpaceInSyntaxIsNamed(t *testing.T) {
+	for _, line := range []string{
+		"a:_1", "__a: 1", " _a: 1", "a: 1_", "a_: 1", "a_a: 1", "a: [x,_y]", "-_x", "a: x_# y", "a: _x", "_# x", "a: 'x'_", "_",
+	} {
+		for _, layout := range []string{"%s\n", "b: 1\n%s\n", "%s\n\nb: 1\n", "b:\n  %s\n  c: 1\n"} {
+			text := fmt.Sprintf(layout, strings.ReplaceAll(line, "_", "\u00a0"))
+			if _, err := Parse([]byte(text)); !strings.Contains(fmt.Sprint(err), "no-break space") {
+				t.Errorf("%q: got %v, want an error that names the no-break space", text, err)
+			}
+		}
 	}
 }
