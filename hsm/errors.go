@@ -209,11 +209,11 @@ func toFault(op string, err error) error {
 	if err == nil || errors.As(err, &f) {
 		return err
 	}
-	code, row, ok := lookUpCKR(err)
+	_, row, ok := lookUpCKR(err)
 	if !ok {
 		return fault.Wrap(internal, op, "", err)
 	}
-	return fault.Wrap(row.kind, op, publicDetail(err), &ckrError{row.name, code, err})
+	return fault.Wrap(row.kind, op, publicDetail(err), &ckrError{row.name, err})
 }
 
 // operatorError returns err as a *fault.Error whose detail names the failed step and its cause, including the CKR code.
@@ -224,7 +224,7 @@ func operatorError(op, step string, err error) *fault.Error {
 	if explained.Detail != "" {
 		step += ": " + explained.Detail
 	}
-	return fault.Wrap(explained.Kind, op, step, err)
+	return fault.Wrap(explained.Kind, op, step, explainedError{err})
 }
 
 // Explain adds the failed PKCS#11 call, the attribute, the return code and any remedy to err's detail message, unless
@@ -232,13 +232,17 @@ func operatorError(op, step string, err error) *fault.Error {
 func Explain(err error) error {
 	f, isFault := errors.AsType[*fault.Error](err)
 	call := failedCall(err)
-	if !isFault || call == "" || strings.Contains(f.Detail, call) || errors.Is(err, ErrPIN) {
+	if !isFault || call == "" || errors.Is(err, ErrPIN) {
 		return err
 	}
+	if _, done := f.Err.(explainedError); done { //nolint:errorlint // a deeper one concerns another detail
+		return err
+	}
+
 	explained := *f
 	explained.Err = explainedError{err}
 	explained.Detail += " (" + call + ")"
-	if f.Detail == publicDetail(err) && advice(err) != "" {
+	if _, generic := f.Err.(*ckrError); generic && advice(err) != "" { //nolint:errorlint // as above
 		explained.Detail = describe(err)
 	}
 	if f.Kind == fault.Internal { // the API hides the detail of an internal error
@@ -247,7 +251,7 @@ func Explain(err error) error {
 	return &explained
 }
 
-// explainedError keeps an error in the chain without repeating the message that Explain replaced.
+// explainedError is the cause of a fault whose detail names the failed call. It omits the message that this replaced.
 type explainedError struct{ err error }
 
 func (e explainedError) Unwrap() error { return e.err }
@@ -276,12 +280,11 @@ func reason(err error) string {
 // ckrError adds the name of the CKR code to a module error, because miekg/pkcs11 knows only some of the names.
 type ckrError struct {
 	name string
-	code pkcs11.Error
 	err  error
 }
 
 func (c *ckrError) Error() string {
-	if c.err.Error() == c.code.Error() { // err is the bare code
+	if _, bare := c.err.(pkcs11.Error); bare { //nolint:errorlint // a wrapper has a message of its own
 		return c.name
 	}
 	if _, named := errors.AsType[*callError](c.err); named {

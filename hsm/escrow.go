@@ -70,7 +70,7 @@ func (t *Token) CanEscrow() error {
 
 func noEscrowError(why string, cause error) error {
 	return fault.Wrap(fault.AlgorithmDisallowed, "hsm.Escrow", ErrNoEscrow.Error()+" because "+why,
-		errors.Join(ErrNoEscrow, cause))
+		explainedError{errors.Join(ErrNoEscrow, cause)})
 }
 
 // trialKeyBits is the modulus size of the transport key in TryEscrow, which carries only test keys.

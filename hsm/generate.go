@@ -172,7 +172,7 @@ func (t *Token) doNewKey(ctx context.Context, op string, k *keyKind,
 		fix += "; an operator can try '" + list[0].setting + "' in the HSM profile"
 	}
 	return fault.Wrap(fault.AlgorithmDisallowed, op,
-		"the HSM rejected a new "+string(k.name)+" key ("+failedCall(err)+"); "+fix, err)
+		"the HSM rejected a new "+string(k.name)+" key ("+failedCall(err)+"); "+fix, explainedError{err})
 }
 
 // generateAndWrap generates a key, wraps it and verifies the wrapped copy. It always destroys the generated HSM object

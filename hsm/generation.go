@@ -266,7 +266,7 @@ func (t *Token) labelsToCreate(op string, s *session, generation uint32, generat
 		if err != nil {
 			problem := operatorError(op, "the existing "+label+" cannot be used and was left untouched", err)
 			return nil, fault.Wrap(fault.Conflict, op, problem.Detail+". Correct or delete the keys of this generation "+
-				"with the vendor utility", errors.Join(ErrNotOwner, err))
+				"with the vendor utility", explainedError{errors.Join(ErrNotOwner, err)})
 		}
 	}
 	slices.Reverse(list)

@@ -41,7 +41,7 @@ func (t *Token) tryMigration(s *session, keyPairs bool) error {
 		why = "a trial run failed: " + reason(err)
 	}
 	return fault.Wrap(fault.AlgorithmDisallowed, "hsm.TryMigration", ErrNoMigration.Error()+" because "+why,
-		errors.Join(ErrNoMigration, err))
+		explainedError{errors.Join(ErrNoMigration, err)})
 }
 
 // connectionLost reports whether err concerns the session or the whole HSM rather than one key.

@@ -277,11 +277,11 @@ func attributeError(label string, err error) error {
 	case !ok:
 		return err
 	case problem.unreadable:
-		return fault.Wrap(fault.Conflict, op, "HSM object "+label+" cannot be checked: "+describe(err), err)
+		return fault.Wrap(fault.Conflict, op, "HSM object "+label+" cannot be checked: "+describe(err), explainedError{err})
 	default:
 		return fault.Wrap(fault.Conflict, op, "HSM object "+label+" cannot be used because it has "+problem.text+
 			"; it was modified or was not created by the appliance, or the HSM needs another profile (see "+
-			"'cryptoserved hsm probe --config FILE')", err)
+			"'cryptoserved hsm probe --config FILE')", explainedError{err})
 	}
 }
 

@@ -76,7 +76,7 @@ func weakKeyError(problem *attributeProblem) error {
 	cause := *problem
 	cause.err = ErrWeakKey
 	return fault.Wrap(fault.AlgorithmDisallowed, "hsm.checkProtection",
-		"the HSM does not protect a new key as requested: "+describe(&cause), &cause)
+		"the HSM does not protect a new key as requested: "+describe(&cause), explainedError{&cause})
 }
 
 // forTemporaryKeys returns a view of the module for keys that last only for one procedure. It checks only whether they

@@ -92,7 +92,7 @@ func (t *Token) unwrapTestKey(s *session, private pkcs11.ObjectHandle, public *r
 		}
 	}
 	return nil, nil, fault.Wrap(fault.AlgorithmDisallowed, "hsm.unwrapTestKey",
-		"the HSM cannot unwrap a test key: "+describe(rejected), rejected)
+		"the HSM cannot unwrap a test key: "+describe(rejected), explainedError{rejected})
 }
 
 // randomKey returns the value of a secret test key.

@@ -86,7 +86,7 @@ func (test *trial) failure(op string, k *keyKind, cause error) error {
 		lacks += " (" + call + ")"
 	}
 	return fault.Wrap(fault.AlgorithmDisallowed, op, "the HSM does not support "+string(k.name)+
-		" keys because it lacks "+lacks+"; choose another algorithm, or set protection to \"host\"", cause)
+		" keys because it lacks "+lacks+"; choose another algorithm, or set protection to \"host\"", explainedError{cause})
 }
 
 // tryResident generates a test key with the attributes of a resident key, uses it and deletes it.

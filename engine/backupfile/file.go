@@ -189,8 +189,12 @@ func (b *Reader) next() ([]byte, error) {
 		return nil, io.EOF
 	}
 	plaintext, last, err := b.frames.Next()
+	if errors.Is(err, seal.ErrDamaged) { // its text suggests a wrong key, which the manifest has ruled out
+		err = fmt.Errorf("frame %d failed authentication: it was modified or moved, or the stream is truncated after it",
+			b.frames.Number())
+	}
 	if err != nil {
-		return nil, b.source.explain(damaged("invalid body: " + frameDetail(err)))
+		return nil, b.source.explain(damaged("invalid body: " + err.Error()))
 	}
 	if last {
 		b.last = true
@@ -199,11 +203,6 @@ func (b *Reader) next() ([]byte, error) {
 		}
 	}
 	return plaintext, nil
-}
-
-// frameDetail returns the message of an error from seal.FrameReader, without the text of seal.ErrDamaged at its end.
-func frameDetail(err error) string {
-	return strings.TrimSuffix(err.Error(), ": "+seal.ErrDamaged.Error())
 }
 
 // trailerReader reads and hashes a backup file. It does not return the last trailerBytes bytes, which are the trailer,
