@@ -64,7 +64,7 @@ var importRules = []importRule{
 }
 
 const sdkPackages = "api/sdk/... api/client api/credentials api/wire api/omission api/cipherform api/requestid " +
-	"engine/crypto/algs engine/redact engine/sys/atomicfile engine/sys/filelock"
+	"engine/crypto/algs engine/redact engine/sys/atomicfile engine/sys/filelock engine/sys/timetext"
 
 func except(patterns string) string { return "!" + strings.Join(strings.Fields(patterns), " !") }
 

@@ -1,10 +1,11 @@
 package wire
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 	"time"
+
+	"cryptoserve/engine/sys/timetext"
 )
 
 // ReadableDetails returns the request's details for display, with durations in words.
@@ -27,19 +28,7 @@ func spellDurations(s string) string {
 		if err != nil || d == 0 || d%time.Second != 0 {
 			return match
 		}
-		var parts []string
-		for _, unit := range []struct {
-			name   string
-			length time.Duration
-		}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}} {
-			if n := int64(d / unit.length); n == 1 {
-				parts = append(parts, "1 "+unit.name)
-			} else if n > 1 {
-				parts = append(parts, fmt.Sprintf("%d %ss", n, unit.name))
-			}
-			d %= unit.length
-		}
-		return strings.Join(parts, " ")
+		return timetext.Exact(d)
 	})
 }
 

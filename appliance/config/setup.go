@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/host"
+	"cryptoserve/engine/sys/timetext"
 	"cryptoserve/engine/sys/userfile"
 )
 
@@ -198,14 +199,14 @@ func AuditSetting(document map[string]any, name string) any {
 func (c *Config) DescribeRetention() []string {
 	keep, searchable := "audit records are kept indefinitely", "age-based compression is disabled"
 	if c.Audit.Keep > 0 {
-		keep = "audit records are deleted after " + userfile.DurationText(c.Audit.Keep)
+		keep = "audit records are deleted after " + timetext.Exact(c.Audit.Keep)
 	}
 	if c.Audit.Searchable > 0 {
-		searchable = "audit records are compressed after " + userfile.DurationText(c.Audit.Searchable)
+		searchable = "audit records are compressed after " + timetext.Exact(c.Audit.Searchable)
 	}
 	return []string{
 		"audit.keep: " + keep, "audit.searchable: " + searchable,
-		"keys.destroy_minimum: the minimum waiting period for key destruction is " + userfile.DurationText(c.Keys.MinimumDestroyWait()),
+		"keys.destroy_minimum: the minimum waiting period for key destruction is " + timetext.Exact(c.Keys.MinimumDestroyWait()),
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/access/rbac"
-	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/sys/timetext"
 )
 
 // The dashboard reports a rise if the last denialPeriod has at least minDenials, at denialFactor times the rate of the same
@@ -73,7 +73,7 @@ func denialSections(v *request, now time.Time) []section {
 		count = "At least " + count
 	}
 	rise := alert{Level: "bad", Lines: []string{
-		count + " of applications were denied in the last " + userfile.DurationText(denialPeriod) + ", most recently at " +
+		count + " of applications were denied in the last " + timetext.Exact(denialPeriod) + ", most recently at " +
 			timeCell(recent.records[0].Time).Text + ".",
 	}}
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/sys/timetext"
 )
 
 // formatInterval formats the interval of a schedule.
@@ -24,7 +24,7 @@ func formatInterval(minutes uint32) string {
 	case 1440:
 		return "daily"
 	default:
-		return "every " + userfile.DurationText(time.Duration(minutes)*time.Minute)
+		return "every " + timetext.Exact(time.Duration(minutes)*time.Minute)
 	}
 }
 

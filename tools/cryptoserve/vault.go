@@ -13,7 +13,7 @@ import (
 	"cryptoserve/api/client"
 	"cryptoserve/api/wire"
 	"cryptoserve/engine/format/transitbackup"
-	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/sys/timetext"
 )
 
 // transitBackupBytes is the size limit for a backup file. It fits about 100,000 versions of an AES key.
@@ -205,7 +205,7 @@ func vaultImportWarnings(backup *transitbackup.Key, key *vaultImportKey) []strin
 	var list []string
 	if backup.AutoRotatePeriod > 0 {
 		list = append(list, fmt.Sprintf("auto_rotate_period (%s) is not imported; disable it in Vault, and set it on "+
-			"the appliance after the cutover", userfile.DurationText(backup.AutoRotatePeriod)))
+			"the appliance after the cutover", timetext.Exact(backup.AutoRotatePeriod)))
 	}
 	if backup.MinDecryptionVersion != key.MinDecryptionVersion {
 		list = append(list, fmt.Sprintf("min_decryption_version is %d in the backup but stays %d on the appliance",

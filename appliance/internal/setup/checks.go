@@ -14,7 +14,7 @@ import (
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/service/users"
-	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/sys/timetext"
 )
 
 // checks collects the problems and notes from validating setup input.
@@ -182,7 +182,7 @@ func (k *checks) retention(c *config.Config, input map[string]any) {
 			continue
 		}
 		detail := fmt.Sprintf("is only %s ('m' means minutes, not months): write long periods in days, such as 400d",
-			userfile.DurationText(p.period))
+			timetext.Exact(p.period))
 		if p.reject {
 			k.problem(p.name, detail+"; for a test, set the short period in the configuration file instead")
 		} else {

@@ -11,7 +11,7 @@ import (
 	"cryptoserve/appliance/config"
 	"cryptoserve/appliance/internal/auditing"
 	"cryptoserve/engine/audit"
-	"cryptoserve/engine/sys/userfile"
+	"cryptoserve/engine/sys/timetext"
 )
 
 // exampleRate is the number of requests per second for which setup says when the disk is full.
@@ -43,7 +43,7 @@ func describeCapacity(requests int64, keep time.Duration) string {
 
 	rate := float64(requests) / keep.Seconds()
 	text := fmt.Sprintf("With records kept for %s, that sustains an average of %s requests/s on this node.",
-		userfile.DurationText(keep), roundDown(rate))
+		timetext.Exact(keep), roundDown(rate))
 	if rate >= exampleRate {
 		return text
 	}

@@ -242,12 +242,3 @@ func (f *Facts) ago(at time.Time) string {
 	}
 	return userfile.RoundedDuration(age) + " ago"
 }
-
-// formatDays formats a period in whole days.
-func formatDays(milliseconds int64) string {
-	n := int(milliseconds / (24 * time.Hour).Milliseconds())
-	if n == 0 {
-		return "less than a day"
-	}
-	return plural(n, "day", "days")
-}

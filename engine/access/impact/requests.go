@@ -2,11 +2,13 @@ package impact
 
 import (
 	"slices"
+	"time"
 
 	"cryptoserve/engine/access/rbac"
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/timetext"
 )
 
 // Requested identifies the operation that an approval request would perform.
@@ -72,7 +74,14 @@ func planDecision(f *Facts, id string) (*Plan, error) {
 }
 
 // waitingPeriod formats the waiting period of a destruction: that of the request under review, or else DestroyWait.
-func (f *Facts) waitingPeriod() string { return formatDays(f.wait()) }
+// It counts whole days, because plan digests hash the text.
+func (f *Facts) waitingPeriod() string {
+	days := (time.Duration(f.wait()) * time.Millisecond).Truncate(24 * time.Hour)
+	if days == 0 {
+		return "less than a day"
+	}
+	return timetext.Exact(days)
+}
 
 // wait is like waitingPeriod, in milliseconds.
 func (f *Facts) wait() int64 {

@@ -11,6 +11,7 @@ import (
 
 	"cryptoserve/engine/record/clustersettings"
 	"cryptoserve/engine/record/entity"
+	"cryptoserve/engine/sys/timetext"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/engine/usecase"
 )
@@ -250,7 +251,7 @@ func deletesAuditRecords(t transition) []effect {
 		e.text = "Each node returns to its own audit.keep, and permanently deletes older audit records that no legal " +
 			"hold covers."
 	case next > 0 && (before == 0 || next < before):
-		e.text = "Each node permanently deletes the audit records that are older than " + userfile.DurationText(next) +
+		e.text = "Each node permanently deletes the audit records that are older than " + timetext.Exact(next) +
 			" and not covered by a legal hold."
 	default:
 		e.kind, e.confirm, e.text = sends, false, "The nodes keep audit records at least as long as before."

@@ -11,13 +11,6 @@ import (
 
 const day = 24 * time.Hour
 
-type timeUnit struct {
-	length time.Duration
-	name   string
-}
-
-var units = []timeUnit{{day, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}}
-
 // Duration parses a duration in the syntax of time.ParseDuration, with an optional leading number of days: 400d, 1d12h.
 // A day is 24 hours. Months and years have no unit, because their length varies.
 func Duration(text string) (time.Duration, error) {
@@ -52,22 +45,9 @@ func Duration(text string) (time.Duration, error) {
 
 // FormatDuration is the inverse of Duration, for values of settings and flags: 400d, 90m.
 func FormatDuration(d time.Duration) string {
-	for _, unit := range units {
-		if d != 0 && d%unit.length == 0 {
-			return fmt.Sprintf("%d%c", d/unit.length, unit.name[0])
-		}
-	}
-	return d.String()
-}
-
-// DurationText spells out a duration exactly, in its largest whole unit, such as "400 days" or "13 minutes".
-func DurationText(d time.Duration) string {
-	for _, unit := range append(units, timeUnit{time.Second, "second"}) {
-		switch {
-		case d == unit.length:
-			return "1 " + unit.name
-		case d%unit.length == 0:
-			return fmt.Sprintf("%d %ss", d/unit.length, unit.name)
+	for i, unit := range []time.Duration{day, time.Hour, time.Minute} {
+		if d != 0 && d%unit == 0 {
+			return fmt.Sprintf("%d%c", d/unit, "dhm"[i])
 		}
 	}
 	return d.String()

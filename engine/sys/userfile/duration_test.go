@@ -3,6 +3,8 @@ package userfile
 import (
 	"testing"
 	"time"
+
+	"cryptoserve/engine/sys/timetext"
 )
 
 func TestDuration(t *testing.T) {
@@ -24,12 +26,12 @@ func TestDuration(t *testing.T) {
 func TestDurationForms(t *testing.T) {
 	for d, want := range map[time.Duration][3]string{
 		time.Second:      {"1s", "1 second", "<1 minute"},
-		90 * time.Second: {"1m30s", "90 seconds", "1 minute"},
-		36 * time.Hour:   {"36h", "36 hours", "36 hours"},
-		71 * time.Hour:   {"71h", "71 hours", "2 days"},
+		90 * time.Second: {"1m30s", "1 minute 30 seconds", "1 minute"},
+		36 * time.Hour:   {"36h", "1 day 12 hours", "36 hours"},
+		71 * time.Hour:   {"71h", "2 days 23 hours", "2 days"},
 		400 * day:        {"400d", "400 days", "400 days"},
 	} {
-		if got := [3]string{FormatDuration(d), DurationText(d), RoundedDuration(d)}; got != want {
+		if got := [3]string{FormatDuration(d), timetext.Exact(d), RoundedDuration(d)}; got != want {
 			t.Errorf("%v: got %q, want %q", d, got, want)
 		}
 	}
