@@ -43,7 +43,7 @@ type BackupTargetConfig struct {
 type S3Config struct {
 	// Endpoint is the URL of the server, in the form `https://HOST[:PORT]`. Required.
 	Endpoint string `yaml:"endpoint"`
-	// Region is the region used to sign requests. Default: `us-east-1`.
+	// Region is the region used to sign requests. Default: the region in an AWS endpoint, or else `us-east-1`.
 	Region string `yaml:"region,omitempty"`
 	// Bucket is the name of the bucket. Required.
 	Bucket string `yaml:"bucket"`

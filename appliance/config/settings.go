@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cryptoserve/appliance/internal/datadir"
+	"cryptoserve/engine/backupfile"
 	"cryptoserve/engine/sys/userfile"
 	"cryptoserve/engine/sys/yamlfile"
 	"cryptoserve/softhsm"
@@ -57,7 +58,11 @@ func (c *Config) Settings() (list []Setting) {
 	implicit := c.implicitDefaults()
 	walk("", reflect.ValueOf(c).Elem(), func(key string, v reflect.Value) {
 		s := Setting{Key: key, Value: display(key, v), Source: c.source(key), textual: v.Kind() == reflect.String}
-		if value, ok := implicit[listIndex.ReplaceAllString(key, "[]")]; ok && v.IsZero() {
+		value, ok := implicit[key]
+		if !ok {
+			value, ok = implicit[listIndex.ReplaceAllString(key, "[]")]
+		}
+		if ok && v.IsZero() {
 			s.Value = value
 			if key == "fips.mode" && os.Getenv(fipsVariable) != "" || strings.HasSuffix(key, "pin_file") && value != "" {
 				s.Source = SourceEnvironment
@@ -169,7 +174,6 @@ func redact(key, text string) string {
 // fixedDefaults holds the constant defaults that other packages apply to a zero value. A test compares them with the
 // configuration reference.
 var fixedDefaults = map[string]any{
-	"backup.targets[].s3.region":  "us-east-1",
 	"tls.client_certificates":     ClientCertificatesOff,
 	"hsm.login":                   true,
 	"hsm.user_type":               "user",
@@ -214,6 +218,11 @@ func (c *Config) implicitDefaults() map[string]any {
 		"fips.mode":            cmp.Or(os.Getenv(fipsVariable), "disabled"),
 	}
 	maps.Copy(values, fixedDefaults)
+	for i, target := range c.Backup.Targets {
+		if target.S3 != nil {
+			values[fmt.Sprintf("backup.targets[%d].s3.region", i)] = backupfile.DefaultRegion(target.S3.Endpoint)
+		}
+	}
 	if len(c.defaultNames) > 0 {
 		values["names"] = display("names", reflect.ValueOf(c.defaultNames))
 	}

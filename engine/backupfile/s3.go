@@ -1,6 +1,7 @@
 package backupfile
 
 import (
+	"cmp"
 	"context"
 	"crypto/fips140"
 	"crypto/tls"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"cryptoserve/engine/sensitive"
 	"cryptoserve/engine/sys/stall"
@@ -30,8 +32,8 @@ const (
 	// maxAttempts is the number of attempts per request. abortTimeout bounds the cleanup of a failed upload.
 	maxAttempts  = 3
 	abortTimeout = 10 * time.Second
-	// defaultRegion is the signing region expected by object stores that have no regions.
-	defaultRegion = "us-east-1"
+	// fallbackRegion is the signing region expected by object stores that have no regions.
+	fallbackRegion = "us-east-1"
 
 	dialTimeout     = 10 * time.Second
 	responseTimeout = time.Minute
@@ -40,7 +42,7 @@ const (
 // S3Config holds the location of a bucket and the credentials for it.
 type S3Config struct {
 	Endpoint string // https://host[:port]; http is allowed only for loopback
-	Region   string // empty means us-east-1
+	Region   string // empty means DefaultRegion(Endpoint)
 	Bucket   string // must already exist
 	Prefix   string // optional object key prefix
 	// AccessKey and SecretKey sign requests. The target copies them.
@@ -130,20 +132,28 @@ func (r rotatingCredentials) RetrieveWithCredContext(*credentials.CredContext) (
 	return r.Retrieve()
 }
 
+// DefaultRegion returns the signing region of a target that configures none: the region in an AWS endpoint's host name,
+// and otherwise us-east-1.
+func DefaultRegion(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return fallbackRegion
+	}
+	return cmp.Or(s3utils.GetRegionFromURL(*u), fallbackRegion)
+}
+
 // NewS3 returns a target for a bucket. It does not contact the server.
 func NewS3(c S3Config) (*S3, error) {
 	host, secure, err := c.validate()
 	if err != nil {
 		return nil, fmt.Errorf("backup: S3: %w", err)
 	}
-	lookup, region := minio.BucketLookupDNS, c.Region
+	lookup := minio.BucketLookupDNS
 	endpoint := url.URL{Host: host}
 	if c.PathStyle || net.ParseIP(endpoint.Hostname()) != nil { // an IP address has no subdomains
 		lookup = minio.BucketLookupPath
 	}
-	if region == "" {
-		region = defaultRegion // otherwise the library queries the region, which needs another permission
-	}
+	region := cmp.Or(c.Region, DefaultRegion(c.Endpoint)) // the library would query an empty one, which needs another permission
 	creds := credentials.NewStaticV4(c.AccessKey, string(c.SecretKey.Reveal()), "")
 	if c.CurrentSecretKey != nil {
 		creds = credentials.New(rotatingCredentials{c.AccessKey, c.CurrentSecretKey})
