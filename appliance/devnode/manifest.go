@@ -11,8 +11,11 @@ import (
 	"cryptoserve/engine/sys/userfile"
 )
 
-// manifestBytes limits each file of a manifest.
-const manifestBytes = 16 << 20
+// The size limits of a manifest, which are those of 'cryptoserve apply'.
+const (
+	manifestFileBytes  = 16 << 20
+	manifestTotalBytes = 64 << 20
+)
 
 // applyManifest does what 'cryptoserve apply --yes' does.
 func applyManifest(ctx context.Context, owner *client.Client, given string, log *slog.Logger) error {
@@ -61,10 +64,17 @@ func readManifest(ctx context.Context, given string, log *slog.Logger) ([]manife
 	}
 
 	var sources []manifest.Source
+	total := 0
 	for _, name := range names {
-		data, err := userfile.Read(ctx, name, manifestBytes)
+		data, err := userfile.Read(ctx, name, manifestFileBytes)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
+
+		total += len(data)
+		if total > manifestTotalBytes {
+			return nil, fmt.Errorf("the files in %s exceed %d MiB together; apply them in parts with 'cryptoserve apply'",
+				given, manifestTotalBytes>>20)
 		}
 		sources = append(sources, manifest.Source{Name: name, Data: data, Optional: isDirectory})
 	}
