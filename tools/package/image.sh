@@ -19,7 +19,8 @@ mmdebstrap --quiet --variant=minbase --include=cryptoserve,softhsm2,curl,ca-cert
 	'deb http://deb.debian.org/debian bookworm main' \
 	'deb http://deb.debian.org/debian-security bookworm-security main' \
 	"deb [signed-by=$dir/cryptoserve-archive-keyring.gpg] copy:$dir ./"
-"${GO:-go}" run -C tools/package -trimpath ./image "$version" "$work/tree.tar" "$work/image"
+uid=$(tar -xOf "$work/tree.tar" ./etc/passwd | awk -F: '$1 == "cryptoserve" { print $3 }')
+"${GO:-go}" run -C tools/package -trimpath ./image "$version" "$uid" "$work/tree.tar" "$work/image"
 tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -C "$work/image" -cf "$work/image.tar" .
 mv -fT "$work/image.tar" "$dir/cryptoserve-image.tar"
 echo "image: $dir/cryptoserve-image.tar"

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -57,6 +58,9 @@ func TestImage(t *testing.T) {
 	read(&index, "index.json")
 	read(&manifest, at(index.Manifests[0]))
 	read(&image, at(manifest.Config))
+	if uid, err := strconv.Atoi(image.Config.User); err != nil || uid == 0 {
+		t.Errorf("the image's user is %q, but runAsNonRoot in Kubernetes needs a numeric ID other than 0", image.Config.User)
+	}
 	tree := filepath.Join(dir, "tree")
 	if err := os.Mkdir(tree, 0o755); err != nil {
 		t.Fatal(err)

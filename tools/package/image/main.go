@@ -2,7 +2,9 @@
 //
 // Usage:
 //
-//	image VERSION TREE.tar DIR
+//	image VERSION UID TREE.tar DIR
+//
+// UID is the service account's ID in the archive. Kubernetes rejects a user name under runAsNonRoot.
 package main
 
 import (
@@ -26,18 +28,22 @@ import (
 const data = "/var/lib/cryptoserve"
 
 func main() {
-	if len(os.Args) != 4 {
-		fmt.Fprintln(os.Stderr, "usage: image VERSION TREE.tar DIR")
+	if len(os.Args) != 5 {
+		fmt.Fprintln(os.Stderr, "usage: image VERSION UID TREE.tar DIR")
 		os.Exit(2)
 	}
-	if err := write(os.Args[1], os.Args[2], os.Args[3]); err != nil {
+	if err := write(os.Args[1], os.Args[2], os.Args[3], os.Args[4]); err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
 }
 
 // write creates an OCI image layout in dir, with SOURCE_DATE_EPOCH as its timestamp.
-func write(version, tree, dir string) error {
+func write(version, uid, tree, dir string) error {
+	if id, err := strconv.Atoi(uid); err != nil || id <= 0 {
+		return fmt.Errorf("invalid UID %q; specify the service account's numeric ID", uid)
+	}
+
 	seconds, err := strconv.ParseInt(os.Getenv("SOURCE_DATE_EPOCH"), 10, 64)
 	if err != nil {
 		return fmt.Errorf("SOURCE_DATE_EPOCH: %w", err)
@@ -59,7 +65,7 @@ func write(version, tree, dir string) error {
 	file.Created = v1.Time{Time: time.Unix(seconds, 0).UTC()}
 	file.OS, file.Architecture = "linux", runtime.GOARCH
 	file.Config = v1.Config{
-		User:         "cryptoserve",
+		User:         uid,
 		WorkingDir:   data,
 		Env:          []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"},
 		Cmd:          []string{"cryptoserved", "dev", "--vault", "--dir", data, "--config", "/etc/cryptoserve/ci.yaml"},
