@@ -91,7 +91,9 @@ def test_values_are_batched_and_stored_as_canonical_text(database, requests):
 
             requests.clear()
             read = [row.v for row in session.query(Row).order_by(Row.id)]
-            assert read == [equal, other, None] and type(read[0]) is (TrackedDict if kind is EncryptedJSON else type(equal))
+            assert read == [equal, other, None] and type(read[0]) is (
+                TrackedDict if kind is EncryptedJSON else type(equal)
+            )
             assert requests == ["batch/decrypt"]
 
             assert [v for _, v in session.query(Row, Row.v).order_by(Row.id).all()] == read  # hashes each row
