@@ -25,7 +25,8 @@ func TestConsequence(t *testing.T) {
 		{"application", "grants.a.b", "encrypt,decrypt", "decrypt", "loses permissions", true},
 		{"application", "grants.a", "", "decrypt", "", false},
 		{"user", "roles", "developer", "admin", "", false},
-		{"user", "roles", "viewer", "developer", "", false},
+		{"user", "roles", "viewer", "developer", "loses permissions", true}, // the usage of others' applications
+		{"user", "roles", "viewer", "developer,viewer", "", false},
 		{"user", "roles", "admin,viewer", "owner", "", false},
 		{"user", "roles", "admin", "developer", "loses permissions", true},
 		{"user", "roles", "owner", "admin", "loses permissions", true},
