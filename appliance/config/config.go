@@ -173,8 +173,8 @@ func (c *FIPSConfig) CheckedMode() algs.Mode {
 // yieldToVariable lets FIPS_MODE raise the mode that was chosen during setup. Lowering it remains a conflict.
 func (c *FIPSConfig) yieldToVariable() {
 	variable := os.Getenv(fipsVariable)
-	raises := variable == algs.Enabled.String() || variable != "" && c.Mode == algs.Disabled.String()
-	if raises {
+	replacesDefault := variable != "" && c.Mode == algs.Disabled.String()
+	if replacesDefault || variable == algs.Enabled.String() {
 		c.Mode = ""
 	}
 }

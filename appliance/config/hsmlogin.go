@@ -54,8 +54,8 @@ func parseUserType(text string) (uint, error) {
 
 // loginProblems validates the settings that select the PKCS#11 token and its user.
 func (c *HSMConfig) loginProblems() (problems []error) {
-	bad := func(key, format string, args ...any) {
-		problems = append(problems, settingErrorf(key, format, args...))
+	bad := func(key, problem string) {
+		problems = append(problems, settingErrorf(key, "%s", problem))
 	}
 	if c.TokenLabel == "" && !c.selectsBySerialOrSlot() || len(c.TokenLabel) > 32 ||
 		strings.TrimSpace(c.TokenLabel) != c.TokenLabel {

@@ -176,7 +176,7 @@ backup.targets: [{name: s3, s3: {endpoint: 'https://s', bucket: bucket, access_k
 	if c.ServiceURL() != "https://keys.example:8443" || !slices.Contains(c.CertificateNames(), "keys.example") {
 		t.Errorf("service name: %s, %v", c.ServiceURL(), c.CertificateNames())
 	}
-	if !reflect.DeepEqual(c.Own(), own) { //nolint:govet // the error field is nil for a valid file
+	if !reflect.DeepEqual(c.Own(), own) {
 		t.Error("removing the cluster settings does not give the node's own configuration")
 	}
 	if err := c.CheckCluster(nil); !strings.HasPrefix(fieldOf(err), "proxies: cannot be unset") {

@@ -73,7 +73,7 @@ func readManifest(ctx context.Context, given string, log *slog.Logger) ([]manife
 
 		total += len(data)
 		if total > manifestTotalBytes {
-			return nil, fmt.Errorf("the files in %s exceed %d MiB together; apply them in parts with 'cryptoserve apply'",
+			return nil, fmt.Errorf("the files in %s exceed %d MiB together; move some elsewhere, and apply those after the start",
 				given, manifestTotalBytes>>20)
 		}
 		sources = append(sources, manifest.Source{Name: name, Data: data, Optional: isDirectory})

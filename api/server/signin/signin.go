@@ -121,7 +121,7 @@ func New(c Config) (*SignIn, error) {
 		problems = append(problems, fmt.Errorf("the key must be %d bytes long", KeyBytes))
 	}
 	if c.Timeout < 0 || c.UsedStates < 0 {
-		problems = append(problems, errors.New("Timeout and UsedStates must not be negative"))
+		problems = append(problems, errors.New("the fields Timeout and UsedStates must not be negative"))
 	}
 	if c.Callback == nil {
 		return nil, errors.Join(append(problems, errors.New("the callback is missing"))...)

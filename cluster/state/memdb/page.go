@@ -110,7 +110,7 @@ func (p *packer) pack(open *page) *page {
 		p.raw = append(p.raw, value...)
 	}
 
-	p.compressed = s2.Encode(p.compressed[:cap(p.compressed)], p.raw)
+	p.compressed = s2.Encode(p.compressed[:cap(p.compressed)], p.raw) //nolint:staticcheck // its successor is another module; no page is stored
 	result.packed = slices.Clone(p.compressed)
 	return result
 }

@@ -44,8 +44,11 @@ func (s *Service) keysNotBackedUp(result *checkResult) int {
 
 	sameBackup := c.run == result.latest && c.backedUp == len(result.keys)
 	if !sameBackup || !maps.Equal(c.live, live) {
-		c.run, c.backedUp, c.live = result.latest, len(result.keys), live
-		c.byPart, c.revision = nil, nil
+		c.run = result.latest
+		c.backedUp = len(result.keys)
+		c.live = live
+		c.byPart = nil
+		c.revision = nil
 	}
 
 	pausing := len(c.byPart) > manyParts && time.Since(c.updatedAt) < updatePause
