@@ -32,7 +32,8 @@ func enableFIPS(s *site) *outcome {
 		s.samples = append(s.samples, m)
 	}
 
-	s.mustRun("cryptoserve context create " + hybrid + " --algorithm X25519MLKEM768+AES-256-GCM && cryptoserve app grant demo " + hybrid + " --add")
+	s.placeholders["ALGORITHM"] = "X25519MLKEM768+AES-256-GCM"
+	s.mustRun("cryptoserve context create " + hybrid + " --algorithm ALGORITHM && cryptoserve app grant demo " + hybrid + " --add")
 	s.mustRun("cryptoserve app token create demo --output json") // the access token predates the grant
 	s.write(s.hosts[0], "app.token", field(s.t, s.output, "token"))
 	s.mustRun("printf record | cryptoserve encrypt --context " + hybrid + " --token-file TOKEN -o CIPHERTEXTS")
