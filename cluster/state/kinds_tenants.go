@@ -58,7 +58,8 @@ func userKind() recordKind[entity.User] {
 			indexOperator: {optional: true, of: func(r *entity.User) []string {
 				return keyIf(r.Has(entity.Operator), r.ID)
 			}},
-			indexLocal: {optional: true, of: localNameKey},
+			indexLocal:    {optional: true, of: localNameKey},
+			indexArgon2id: {optional: true, of: argon2idKey},
 		},
 		display: func(r *entity.User) (string, string) { return "user", r.Name },
 		owner:   func(r *entity.User) (string, string) { return r.Tenant, "" },

@@ -43,6 +43,7 @@ const (
 	indexPrivileged = "privileged" // see TenantView.PrivilegedUsers
 	indexOperator   = "operator"
 	indexLocal      = "local"     // see TenantView.LocalUsersNamed
+	indexArgon2id   = "argon2id"  // users with such a password hash
 	indexKMIP       = "kmip"      // see TenantView.EnrolledClients
 	indexPending    = "pending"   // approval requests
 	indexRemoved    = "removed"   // secrets

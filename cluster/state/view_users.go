@@ -61,3 +61,12 @@ func (v *View) RefreshFamilies() []*entity.RefreshFamily {
 func (t *TenantView) DeletedUsers() []*entity.DeletedUser {
 	return all[entity.DeletedUser](t.view.txn, tableDeletedUsers, indexID+"_prefix", t.id)
 }
+
+func argon2idKey(u *entity.User) []string {
+	return keyIf(strings.HasPrefix(u.Password, "$argon2id$"), u.ID)
+}
+
+// HasArgon2idPassword reports whether any user of any tenant has an Argon2id password hash.
+func (v *View) HasArgon2idPassword() bool {
+	return first[entity.User](v.txn, tableUsers, indexArgon2id) != nil
+}

@@ -90,6 +90,8 @@ type View interface {
 	// MasterNeeds counts, for each master key generation, the records that still depend on it at the given time in Unix
 	// milliseconds. It scans every key.
 	MasterNeeds(at int64) map[uint32]map[keys.Need]int
+	// HasArgon2idPassword reports whether any user of any tenant has an Argon2id password hash.
+	HasArgon2idPassword() bool
 	// KeyInventoryParts lists the key material in use, in parts that mostly outlast a write.
 	KeyInventoryParts() iter.Seq[keys.InventoryPart]
 	// SealedKeys iterates over a tenant's keys that can be re-encrypted and are sealed under a generation for which due

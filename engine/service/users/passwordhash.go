@@ -2,8 +2,6 @@ package users
 
 import (
 	"context"
-	"sync"
-	"time"
 
 	"cryptoserve/engine/crypto/algs"
 	"cryptoserve/engine/crypto/kdf"
@@ -11,7 +9,6 @@ import (
 	"cryptoserve/engine/fault"
 	"cryptoserve/engine/record/command"
 	"cryptoserve/engine/record/entity"
-	"cryptoserve/engine/usecase"
 )
 
 const (
@@ -19,9 +16,6 @@ const (
 	loginHash = algs.PBKDF2SHA256
 	// formerLoginHash was used before release 2.0, outside the FIPS modes. A login replaces such a hash.
 	formerLoginHash = algs.Argon2id
-
-	// formerHashScanAge is how long the result of a search for former hashes is reused.
-	formerHashScanAge = time.Minute
 )
 
 // HashPassword returns the hash to store for a user's login password.
@@ -100,7 +94,7 @@ func (s *Service) paddingFor(stored string) string {
 	switch {
 	case isFormerHash(stored):
 		return s.decoy
-	case s.allowsHash(formerLoginHash) && s.formerHashes.remain(s.store.View(), s.now()):
+	case s.allowsHash(formerLoginHash) && s.store.View().HasArgon2idPassword():
 		return s.formerDecoy
 	default:
 		return ""
@@ -131,33 +125,4 @@ func (s *Service) rehash(ctx context.Context, u *entity.User, pass []byte) {
 func isFormerHash(hash string) bool {
 	name, err := password.Identify(hash)
 	return err == nil && name == formerLoginHash
-}
-
-// formerHashScan caches whether any user has a former hash. A restore can bring one back.
-type formerHashScan struct {
-	mu    sync.Mutex
-	at    time.Time
-	found bool
-}
-
-func (f *formerHashScan) remain(view usecase.View, now time.Time) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-
-	if now.Sub(f.at).Abs() >= formerHashScanAge {
-		f.at = now
-		f.found = hasFormerHash(view)
-	}
-	return f.found
-}
-
-func hasFormerHash(view usecase.View) bool {
-	for _, t := range view.Tenants() {
-		for u := range view.Tenant(t.ID).UsersIn(entity.Span{}) {
-			if isFormerHash(u.Password) {
-				return true
-			}
-		}
-	}
-	return false
 }

@@ -39,8 +39,7 @@ type Service struct {
 	// hash, so that the response time does not reveal those cases.
 	decoy string
 	// formerDecoy is the same for formerLoginHash; see paddingFor.
-	formerDecoy  string
-	formerHashes formerHashScan
+	formerDecoy string
 
 	directories atomic.Pointer[[]*DirectoryProvider]
 	providers   atomic.Pointer[Providers]
