@@ -25,6 +25,8 @@ func TestTenantViewIsolates(t *testing.T) {
 	of := ownedBy(t, db)
 	given := argumentsFrom(t, of["ten-a"])
 	of["ten-a"][someObjects{}], of["ten-a"][statetest.Press] = true, true
+	of["ten-a"][statetest.Orchard] = true
+	of["ten-a"][deletedScheduledKey] = true
 	of["ten-a"][keys.LegacyUse(1, statetest.Orchard)] = true
 	of["ten-a"][entity.DeletedName(entity.DeletedContext, statetest.Orchard)] = true
 	edit(db, func(txn *memdb.Txn) {
@@ -53,7 +55,7 @@ func TestTenantViewIsolates(t *testing.T) {
 		t.Run(methods.Method(i).Name, func(t *testing.T) {
 			found := map[string]bool{}
 			countsInBoth := slices.Contains([]string{
-				"ApplicationCount", "ContextGranteeCount", "KeyNamesInContext", "SecretStoreUsage", "UserCount",
+				"ApplicationCount", "ContextGranteeCount", "ContextNamesGrantedTo", "KeyNamesInContext", "SecretStoreUsage", "UserCount",
 			}, methods.Method(i).Name)
 			for id, view := range views {
 				eachCall(t, reflect.ValueOf(view).Method(i), given, func(arguments string, record any) {
@@ -105,6 +107,9 @@ func TestTenantViewAfterDeletion(t *testing.T) {
 // someObjects stands for a count other than 0, for true, or for a value that is derived from records.
 type someObjects struct{}
 
+// deletedScheduledKey names a deleted transit key with a rotation schedule, which only ten-a has.
+const deletedScheduledKey = "vineyard"
+
 // worldWithObject gives only ten-a a deleted user, a KMIP client, HSM-only key versions and three KMIP objects. An object's
 // name is its identifier, so that argumentsFrom finds the name.
 func worldWithObject(t *testing.T) *memdb.MemDB {
@@ -123,6 +128,9 @@ func worldWithObject(t *testing.T) *memdb.MemDB {
 			put(txn, tableVersions, &keys.Version{ID: prefix, Tenant: "ten-a", Wrapped: append([]byte(prefix), make([]byte, 64)...)})
 		}
 		addCertificate(txn, "ten-a")
+		put(txn, tableContexts, &entity.Context{
+			Tenant: "ten-a", Name: deletedScheduledKey, RotationDays: 1, Transit: &entity.TransitKey{Deleted: true},
+		})
 		put(txn, tableUsage, &keys.Usage{Key: keys.LegacyUse(1, statetest.Orchard), Tenant: "ten-a", Processed: 1, LastProcess: 1})
 	})
 	return db
