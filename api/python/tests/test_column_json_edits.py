@@ -1,7 +1,8 @@
-"""SQLAlchemy saves every edit that is visible through an EncryptedJSON attribute."""
+"""SQLAlchemy saves every edit that is visible through an EncryptedJSON attribute, or rejects the commit."""
 
 import copy
 import gc
+import heapq
 import operator
 import pickle
 
@@ -10,7 +11,7 @@ import sqlalchemy as sa
 from sqlalchemy import orm
 from sqlalchemy.ext.mutable import MutableDict
 
-from cryptoserve_appliance.fastapi import EncryptedJSON
+from cryptoserve_appliance.fastapi import EncryptedColumnError, EncryptedJSON
 
 pytestmark = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 Base = orm.declarative_base()
@@ -187,3 +188,84 @@ def test_reads_and_edits_of_other_values_write_nothing(session):
     former.clear()
     assert not session.dirty and note.data == document()
     assert b"Memo" not in pickle.dumps(note.data)
+
+
+def test_an_edit_of_a_copied_container_is_rejected_until_it_is_assigned_again(session):
+    note = session.get(Note, 1)
+    tags = note.data["tags"] = []
+    session.get(Note, 2)
+    note.data["age"] = 7
+    session.flush()
+
+    tags.append(1)
+    with pytest.raises(EncryptedColumnError, match="had copied it into Memo.data"):
+        session.commit()
+
+    note.data["tags"] = tags
+    assert saved(session) == {**document(), "age": 7, "tags": [1]}
+
+
+def test_a_reused_container_is_rejected_until_the_transaction_ends(session):
+    reused = document()
+    session.add(Note(id=2, data=reused))
+    session.flush()
+    gc.collect()
+    reused["people"][0]["name"] = "bob"
+    with pytest.raises(EncryptedColumnError, match="copy.deepcopy"):
+        session.commit()
+
+    session.rollback()
+    session.add(Note(id=2, data=reused))
+    session.commit()
+    reused.clear()
+    assert saved(session, key=2)["people"] == [{"name": "bob"}]
+
+
+def test_an_edit_of_a_container_that_left_the_value_is_allowed(session):
+    note = session.get(Note, 1)
+    tags = note.data["tags"] = []
+    session.add(Note(id=2, data=note.data["people"]))
+    session.flush()
+
+    tags.append(1)
+    del note.data["tags"]
+    note.data["people"].clear()
+    assert (saved(session), saved(session, key=2)) == ({"people": []}, [{"name": "ann"}])
+
+
+@pytest.mark.parametrize("column", [Note.data, Note.mutable], ids=str)
+def test_heapq_is_rejected_until_it_is_reported(session, column):
+    note = session.get(Note, 1)
+    heapq.heapify(getattr(note, column.key)["tags"])
+    note.id = 2
+    with pytest.raises(EncryptedColumnError, match=f"Memo.{column.key} was edited without its methods"):
+        session.commit()
+
+    orm.attributes.flag_modified(note, column.key)
+    session.flush()
+    gc.collect()
+    assert saved(session, column, key=2)["tags"] == [1, 3, 2]
+
+
+def test_heapq_is_saved_with_an_assignment(session):
+    note = session.get(Note, 1)
+    heapq.heapify(note.data["tags"])
+    note.data = dict(note.data)
+    assert saved(session)["tags"] == [1, 3, 2]
+
+
+def test_heapq_is_rejected_after_its_object_is_collected_or_attached(session):
+    heapq.heapify(session.get(Note, 1).data["tags"])
+    gc.collect()
+    with pytest.raises(EncryptedColumnError, match="heapq"):
+        session.commit()
+
+    session.rollback()
+    note = session.get(Note, 1)
+    session.close()
+    heapq.heapify(note.data["tags"])
+    session.commit()
+
+    with orm.Session(session.bind) as other, pytest.raises(EncryptedColumnError, match="heapq"):
+        other.add(note)
+        other.commit()

@@ -3,7 +3,7 @@
 A loaded value consists of dicts and lists whose methods mark their attribute as modified, so a flush compares no
 unchanged values. Whatever the application assigns or inserts is kept as it is, because the attribute is then modified
 already. The flush that writes it replaces it by a tracked copy. Following the original instead would overwrite rows
-whenever an application reuses one dict for several of them.
+whenever an application reuses one dict for several of them. json_snapshots rejects the edits that no method reports.
 """
 
 from __future__ import annotations
@@ -15,7 +15,8 @@ import sqlalchemy
 from sqlalchemy import event, orm
 from sqlalchemy.ext.mutable import Mutable
 
-from . import column_values, sql_guard
+from . import column_values, json_snapshots, sql_guard
+from .json_snapshots import Snapshot
 
 _PICKLED = "cryptoserve.json"  # the key of the tracked values in an object's pickled state
 
@@ -25,6 +26,7 @@ class _Attribute:
 
     def __init__(self, row: object, key: str) -> None:
         self.row, self.key = row, key
+        self.lists: Optional[json_snapshots.Lists] = None
 
     def is_same(self, other: _Attribute) -> bool:
         return self.row is other.row and self.key == other.key
@@ -37,11 +39,13 @@ class _Attribute:
         current = getattr(loaded[self.key], "attribute", self)
         was_reloaded = current is not None and current is not self and current.is_same(self)
         if not was_reloaded:
+            self.lists = None  # the next flush writes them
             orm.attributes.flag_modified(self.row, self.key)
 
 
 class _Tracked:
     attribute: Optional[_Attribute] = None
+    original: Optional[Snapshot] = None  # the application's container that this one was copied from
 
     def __getstate__(self) -> None:
         """A copy belongs to no attribute."""
@@ -77,7 +81,7 @@ class TrackedDict(_Tracked, Dict[str, Any]):
     def setdefault(self, key: str, default: Any = None) -> Any:
         """Returns a tracked member, which stays part of the value after a flush."""
         if key not in self:
-            self[key] = default if self.attribute is None else _track(default, self.attribute)
+            self[key] = default if self.attribute is None else _Tracker(self.attribute).track(default)
         return self[key]
 
 
@@ -98,24 +102,78 @@ class TrackedList(_Tracked, List[Any]):
     sort = _edit(list.sort)
 
 
-def _track(value: Any, attribute: _Attribute, adopt: bool = False) -> Any:
-    """Returns a tracked value. It copies the containers that belong to something else, unless ``adopt`` is set."""
-    if not isinstance(value, (dict, list)):
+class _Tracker:
+    """Tracks one attribute's value, and collects the snapshots that a commit compares.
+
+    It copies the containers that belong to something else, unless ``adopt`` is set. With ``assigned``, the plain
+    containers are the application's.
+    """
+
+    def __init__(self, attribute: _Attribute, adopt: bool = False, assigned: bool = False) -> None:
+        self.attribute, self.adopt, self.assigned = attribute, adopt, assigned
+        self.lists: List[Snapshot] = []
+        self.new_originals: List[Snapshot] = []
+        self.earlier_originals: List[Snapshot] = []
+
+    def track(self, value: Any) -> Any:
+        if not isinstance(value, (dict, list)):
+            return value
+
+        value = self._take(value)
+        value.attribute = self.attribute
+
+        base: Any = dict if isinstance(value, dict) else list
+        members: Iterable[Tuple[Any, Any]] = value.items() if base is dict else enumerate(value)
+        for position, member in members:
+            if isinstance(member, (dict, list)):
+                base.__setitem__(value, position, self.track(member))
+
+        if base is list:
+            self.lists.append(Snapshot(value))
         return value
 
-    owner = getattr(value, "attribute", None)
-    is_own = isinstance(value, _Tracked) and (adopt or owner is not None and owner.is_same(attribute))
-    if not is_own and not isinstance(value, Mutable):  # a MutableDict reports its own edits, but not its members'
-        value = TrackedDict(value) if isinstance(value, dict) else TrackedList(value)
-    if isinstance(value, _Tracked):
-        value.attribute = attribute
+    def _take(self, value: Any) -> Any:
+        """Returns the container itself if it can report its edits to the attribute, and otherwise a copy."""
+        if isinstance(value, Mutable):  # a MutableDict reports its own edits, but not its members'
+            return value
 
-    base: Any = dict if isinstance(value, dict) else list
-    members: Iterable[Tuple[Any, Any]] = value.items() if base is dict else enumerate(value)
-    for position, member in members:
-        if isinstance(member, (dict, list)):
-            base.__setitem__(value, position, _track(member, attribute, adopt))
-    return value
+        owner = getattr(value, "attribute", None)
+        if isinstance(value, _Tracked) and (self.adopt or owner is not None and owner.is_same(self.attribute)):
+            if value.original is not None:
+                self.earlier_originals.append(value.original)
+            return value
+
+        copy: Any = TrackedDict(value) if isinstance(value, dict) else TrackedList(value)
+        if self.assigned and owner is None:
+            copy.original = Snapshot(value)
+            self.new_originals.append(copy.original)
+        return copy
+
+
+def _track_attribute(state: Any, key: str, assigned: bool = False) -> None:
+    attribute = _Attribute(state.obj(), key)
+    tracker = _Tracker(attribute, assigned=assigned)
+    state.dict[key] = tracker.track(state.dict[key])
+
+    if tracker.lists:
+        attribute.lists = json_snapshots.Lists(state.obj(), key, tracker.lists)
+        attribute.lists.watch(state.session)
+    if assigned:
+        json_snapshots.watch_originals(state, key, tracker.new_originals, tracker.earlier_originals)
+
+
+def _attribute_of(state: Any, key: str) -> Optional[_Attribute]:
+    """Returns None unless the value is tracked for this row."""
+    attribute: Optional[_Attribute] = getattr(state.dict.get(key), "attribute", None)
+    is_own = attribute is not None and attribute.is_same(_Attribute(state.obj(), key))
+    return attribute if is_own else None
+
+
+def _replaced(state: Any, _new: Any, _old: Any, initiator: Any) -> None:
+    """Forces a write after an unreported edit, because the ORM would compare the new value with the edited one."""
+    attribute = _attribute_of(state, initiator.key)
+    if attribute is not None and attribute.lists is not None and attribute.lists.is_edited():
+        attribute.mark_modified()
 
 
 def _holds_json(column: Any) -> bool:
@@ -131,21 +189,31 @@ def _watch(mapper: Any, _model: Any) -> None:
     def refreshed(state: Any, _context: Any, names: Optional[Iterable[str]] = None) -> None:
         for key in keys:
             if key in state.dict and (names is None or key in names):
-                state.dict[key] = _track(state.dict[key], _Attribute(state.obj(), key))
+                _track_attribute(state, key)
 
     def flushed(_mapper: Any, _connection: Any, state: Any) -> None:
-        refreshed(state, None)
+        for key in keys:
+            was_written = key in state.committed_state or _attribute_of(state, key) is None
+            if key in state.dict and was_written:
+                _track_attribute(state, key, assigned=True)
 
-    def attached(_session: Any, state: Any) -> None:
-        if state.mapper is mapper:  # make_transient_to_detached declares the application's values to be stored
-            refreshed(state, None, [key for key in state.unmodified if not isinstance(state.dict.get(key), _Tracked)])
+    def attached(session: Any, state: Any) -> None:
+        if state.mapper is not mapper:
+            return
+
+        for key in state.unmodified.intersection(keys, state.dict):
+            attribute = _attribute_of(state, key)
+            if attribute is not None and attribute.lists is not None:
+                attribute.lists.watch(session)
+            else:  # make_transient_to_detached declares the application's values to be stored
+                _track_attribute(state, key, assigned=True)
 
     def pickled(state: Any, stored: Dict[str, Any]) -> None:
         stored[_PICKLED] = {key: state.dict.get(key) for key in keys}
 
     def unpickled(state: Any, stored: Dict[str, Any]) -> None:
         for key, value in stored.get(_PICKLED, {}).items():
-            _track(value, _Attribute(state.obj(), key), adopt=True)
+            _Tracker(_Attribute(state.obj(), key), adopt=True).track(value)
 
     listeners: Dict[str, Callable[..., None]] = {
         "load": refreshed,
@@ -157,9 +225,12 @@ def _watch(mapper: Any, _model: Any) -> None:
     }
     for name, listener in listeners.items():
         event.listen(mapper, name, listener, raw=True)
+    for key in keys:
+        event.listen(mapper.class_manager[key], "set", _replaced, raw=True)
     event.listen(orm.Session, "detached_to_persistent", attached, raw=True)
 
 
 def install() -> None:
     """Tracks the encrypted JSON attributes of all models."""
     event.listen(orm.Mapper, "mapper_configured", _watch)
+    json_snapshots.install()
