@@ -110,10 +110,10 @@ def test_edits_around_flushes(session):
     tags.append(1)
     assert session.scalar(sa.select(Note.data).where(Note.id == 2)) == {"tags": [1]}
 
-    others = data.setdefault("others", [])
-    data["tags"].append(2)
-    session.flush()
+    others = []
+    data.setdefault("others", others)
     others.append(1)
+    data["tags"].append(2)
     session.flush()
     session.refresh(note)
     note.data["tags"].append(3)
@@ -224,34 +224,63 @@ def test_a_reused_container_is_rejected_until_the_transaction_ends(session):
 def test_an_edit_of_a_container_that_left_the_value_is_allowed(session):
     note = session.get(Note, 1)
     tags = note.data["tags"] = []
-    session.add(Note(id=2, data=note.data["people"]))
+    deleted = Note(id=2, data=tags)
+    session.add(deleted)
     session.flush()
 
     tags.append(1)
     del note.data["tags"]
-    note.data["people"].clear()
-    assert (saved(session), saved(session, key=2)) == ({"people": []}, [{"name": "ann"}])
+    session.delete(deleted)
+    assert saved(session) == {"people": [{"name": "ann"}]}
+
+
+@pytest.mark.parametrize("write", [orm.Session.add, orm.Session.merge])
+def test_an_open_savepoint_does_not_hide_an_edit(session, write):
+    original = {"flag": 1}
+    with pytest.raises(EncryptedColumnError, match="had copied it"), session.begin():
+        write(session, Note(id=2, data=original))
+        session.begin_nested()
+        original["flag"] = True
+
+
+@pytest.mark.parametrize("key", ["data", "mutable"])
+def test_an_edit_of_a_value_that_another_row_copied_is_rejected(session, key):
+    value = getattr(session.get(Note, 1), key)
+    session.add(Note(id=2, **{key: value}))
+    session.flush()
+
+    value["tags"].clear()
+    with pytest.raises(EncryptedColumnError, match="had copied it"):
+        session.commit()
 
 
 @pytest.mark.parametrize("column", [Note.data, Note.mutable], ids=str)
 def test_heapq_is_rejected_until_it_is_reported(session, column):
     note = session.get(Note, 1)
     heapq.heapify(getattr(note, column.key)["tags"])
-    note.id = 2
     with pytest.raises(EncryptedColumnError, match=f"Memo.{column.key} was edited without its methods"):
         session.commit()
 
     orm.attributes.flag_modified(note, column.key)
     session.flush()
     gc.collect()
-    assert saved(session, column, key=2)["tags"] == [1, 3, 2]
+    assert saved(session, column)["tags"] == [1, 3, 2]
 
 
 def test_heapq_is_saved_with_an_assignment(session):
     note = session.get(Note, 1)
-    heapq.heapify(note.data["tags"])
     note.data = dict(note.data)
+    heapq.heapify(note.data["tags"])
     assert saved(session)["tags"] == [1, 3, 2]
+
+
+@pytest.mark.parametrize("discard", [orm.Session.refresh, orm.Session.expunge])
+def test_heapq_is_rejected_after_its_value_is_discarded(session, discard):
+    note = session.get(Note, 1)
+    heapq.heapify(note.data["tags"])
+    discard(session, note)
+    with pytest.raises(EncryptedColumnError, match="heapq"):
+        session.commit()
 
 
 def test_heapq_is_rejected_after_its_object_is_collected_or_attached(session):

@@ -9,14 +9,14 @@ whenever an application reuses one dict for several of them. json_snapshots reje
 from __future__ import annotations
 
 import functools
-from typing import Any, Callable, Dict, Iterable, List, Optional, Tuple
+from typing import Any, Callable, Dict, Iterable, List, Literal, Optional, Tuple
 
 import sqlalchemy
 from sqlalchemy import event, orm
 from sqlalchemy.ext.mutable import Mutable
 
 from . import column_values, json_snapshots, sql_guard
-from .json_snapshots import Snapshot
+from .json_snapshots import ListSnapshots, Snapshot, watch_of
 
 _PICKLED = "cryptoserve.json"  # the key of the tracked values in an object's pickled state
 
@@ -26,12 +26,15 @@ class _Attribute:
 
     def __init__(self, row: object, key: str) -> None:
         self.row, self.key = row, key
-        self.lists: Optional[json_snapshots.Lists] = None
+        self.lists: Optional[ListSnapshots] = None
 
     def is_same(self, other: _Attribute) -> bool:
         return self.row is other.row and self.key == other.key
 
     def mark_modified(self) -> None:
+        if self.lists is not None:
+            self.lists.dismiss()
+
         loaded = sqlalchemy.inspect(self.row).dict
         if self.key not in loaded:
             return
@@ -39,13 +42,12 @@ class _Attribute:
         current = getattr(loaded[self.key], "attribute", self)
         was_reloaded = current is not None and current is not self and current.is_same(self)
         if not was_reloaded:
-            self.lists = None  # the next flush writes them
             orm.attributes.flag_modified(self.row, self.key)
 
 
 class _Tracked:
     attribute: Optional[_Attribute] = None
-    original: Optional[Snapshot] = None  # the application's container that this one was copied from
+    original: Optional[Snapshot] = None  # the assigned container that this one was copied from
 
     def __getstate__(self) -> None:
         """A copy belongs to no attribute."""
@@ -76,13 +78,8 @@ class TrackedDict(_Tracked, Dict[str, Any]):
     clear = _edit(dict.clear)
     pop = _edit(dict.pop, only_if_resized=True)
     popitem = _edit(dict.popitem)
+    setdefault = _edit(dict.setdefault, only_if_resized=True)
     update = _edit(dict.update)
-
-    def setdefault(self, key: str, default: Any = None) -> Any:
-        """Returns a tracked member, which stays part of the value after a flush."""
-        if key not in self:
-            self[key] = default if self.attribute is None else _Tracker(self.attribute).track(default)
-        return self[key]
 
 
 class TrackedList(_Tracked, List[Any]):
@@ -102,15 +99,16 @@ class TrackedList(_Tracked, List[Any]):
     sort = _edit(list.sort)
 
 
+def _reports_itself(value: Any, key: str) -> bool:
+    """Whether the value is a MutableDict or MutableList of this attribute alone. It does not report its members."""
+    return isinstance(value, Mutable) and list(value._parents.values()) == [key]
+
+
 class _Tracker:
-    """Tracks one attribute's value, and collects the snapshots that a commit compares.
+    """Makes a value report its edits to one attribute, and collects the snapshots that a commit compares."""
 
-    It copies the containers that belong to something else, unless ``adopt`` is set. With ``assigned``, the plain
-    containers are the application's.
-    """
-
-    def __init__(self, attribute: _Attribute, adopt: bool = False, assigned: bool = False) -> None:
-        self.attribute, self.adopt, self.assigned = attribute, adopt, assigned
+    def __init__(self, attribute: _Attribute, source: Literal["loaded", "assigned", "unpickled"]) -> None:
+        self.attribute, self.source = attribute, source
         self.lists: List[Snapshot] = []
         self.new_originals: List[Snapshot] = []
         self.earlier_originals: List[Snapshot] = []
@@ -119,7 +117,7 @@ class _Tracker:
         if not isinstance(value, (dict, list)):
             return value
 
-        value = self._take(value)
+        value = self._keep_or_copy(value)
         value.attribute = self.attribute
 
         base: Any = dict if isinstance(value, dict) else list
@@ -132,48 +130,34 @@ class _Tracker:
             self.lists.append(Snapshot(value))
         return value
 
-    def _take(self, value: Any) -> Any:
-        """Returns the container itself if it can report its edits to the attribute, and otherwise a copy."""
-        if isinstance(value, Mutable):  # a MutableDict reports its own edits, but not its members'
+    def _keep_or_copy(self, value: Any) -> Any:
+        if self.source == "unpickled" or _reports_itself(value, self.attribute.key):
             return value
 
-        owner = getattr(value, "attribute", None)
-        if isinstance(value, _Tracked) and (self.adopt or owner is not None and owner.is_same(self.attribute)):
+        is_own = isinstance(value, _Tracked) and value.attribute is not None and value.attribute.is_same(self.attribute)
+        if is_own:
             if value.original is not None:
                 self.earlier_originals.append(value.original)
             return value
 
         copy: Any = TrackedDict(value) if isinstance(value, dict) else TrackedList(value)
-        if self.assigned and owner is None:
+        if self.source == "assigned":
             copy.original = Snapshot(value)
             self.new_originals.append(copy.original)
         return copy
 
 
-def _track_attribute(state: Any, key: str, assigned: bool = False) -> None:
+def _track(state: Any, key: str, source: Literal["loaded", "assigned"]) -> None:
     attribute = _Attribute(state.obj(), key)
-    tracker = _Tracker(attribute, assigned=assigned)
+    tracker = _Tracker(attribute, source)
     state.dict[key] = tracker.track(state.dict[key])
 
+    watch = watch_of(state.session)
     if tracker.lists:
-        attribute.lists = json_snapshots.Lists(state.obj(), key, tracker.lists)
-        attribute.lists.watch(state.session)
-    if assigned:
-        json_snapshots.watch_originals(state, key, tracker.new_originals, tracker.earlier_originals)
-
-
-def _attribute_of(state: Any, key: str) -> Optional[_Attribute]:
-    """Returns None unless the value is tracked for this row."""
-    attribute: Optional[_Attribute] = getattr(state.dict.get(key), "attribute", None)
-    is_own = attribute is not None and attribute.is_same(_Attribute(state.obj(), key))
-    return attribute if is_own else None
-
-
-def _replaced(state: Any, _new: Any, _old: Any, initiator: Any) -> None:
-    """Forces a write after an unreported edit, because the ORM would compare the new value with the edited one."""
-    attribute = _attribute_of(state, initiator.key)
-    if attribute is not None and attribute.lists is not None and attribute.lists.is_edited():
-        attribute.mark_modified()
+        attribute.lists = ListSnapshots(json_snapshots.name_of(state, key), tracker.lists)
+        watch.add_lists(state, key, attribute.lists)
+    if source == "assigned":
+        watch.add_originals(state, key, tracker.new_originals, tracker.earlier_originals)
 
 
 def _holds_json(column: Any) -> bool:
@@ -187,37 +171,53 @@ def _watch(mapper: Any, _model: Any) -> None:
         return
 
     def refreshed(state: Any, _context: Any, names: Optional[Iterable[str]] = None) -> None:
+        if state.pending:  # merge reports a new row as loaded
+            return
+
         for key in keys:
             if key in state.dict and (names is None or key in names):
-                _track_attribute(state, key)
+                _track(state, key, "loaded")
+
+    def updating(_mapper: Any, _connection: Any, state: Any) -> None:
+        """Forces a write after an unreported edit, which an assignment's comparison with the old value would miss."""
+        for key in keys:
+            if key in state.dict and watch_of(state.session).dismiss_lists(state, key):
+                orm.attributes.flag_modified(state.obj(), key)
 
     def flushed(_mapper: Any, _connection: Any, state: Any) -> None:
         for key in keys:
-            was_written = key in state.committed_state or _attribute_of(state, key) is None
-            if key in state.dict and was_written:
-                _track_attribute(state, key, assigned=True)
+            if key in state.dict:
+                _track(state, key, "assigned")
+
+    def deleted(_mapper: Any, _connection: Any, state: Any) -> None:
+        watch = watch_of(state.session)
+        for key in keys:
+            watch.dismiss_lists(state, key)
+            watch.add_originals(state, key, new=[], earlier=[])
 
     def attached(session: Any, state: Any) -> None:
         if state.mapper is not mapper:
             return
 
         for key in state.unmodified.intersection(keys, state.dict):
-            attribute = _attribute_of(state, key)
-            if attribute is not None and attribute.lists is not None:
-                attribute.lists.watch(session)
+            attribute = getattr(state.dict[key], "attribute", None)
+            if attribute is not None and attribute.row is state.obj() and attribute.lists is not None:
+                watch_of(session).add_lists(state, key, attribute.lists)
             else:  # make_transient_to_detached declares the application's values to be stored
-                _track_attribute(state, key, assigned=True)
+                _track(state, key, "assigned")
 
     def pickled(state: Any, stored: Dict[str, Any]) -> None:
         stored[_PICKLED] = {key: state.dict.get(key) for key in keys}
 
     def unpickled(state: Any, stored: Dict[str, Any]) -> None:
         for key, value in stored.get(_PICKLED, {}).items():
-            _Tracker(_Attribute(state.obj(), key), adopt=True).track(value)
+            _Tracker(_Attribute(state.obj(), key), "unpickled").track(value)
 
     listeners: Dict[str, Callable[..., None]] = {
         "load": refreshed,
         "refresh": refreshed,
+        "before_update": updating,
+        "after_delete": deleted,
         "after_insert": flushed,
         "after_update": flushed,
         "pickle": pickled,
@@ -225,8 +225,6 @@ def _watch(mapper: Any, _model: Any) -> None:
     }
     for name, listener in listeners.items():
         event.listen(mapper, name, listener, raw=True)
-    for key in keys:
-        event.listen(mapper.class_manager[key], "set", _replaced, raw=True)
     event.listen(orm.Session, "detached_to_persistent", attached, raw=True)
 
 

@@ -1,25 +1,27 @@
-"""Rejects a commit that would lose an edit of an encrypted JSON value.
+"""Rejects a commit that would lose an edit of an encrypted JSON value that its transaction loaded or wrote.
 
 Two kinds of edit call no method of a tracked container (see json_edits), so only a comparison finds them:
 
-- An edit of the application's own dict or list, after a flush has replaced it by a tracked copy. The application may
-  have meant the row, or may be reusing the container, so neither saving nor ignoring the edit is safe.
+- An edit of an assigned dict or list, after a flush has replaced it by a tracked copy. The application may have meant
+  the row, or may be reusing the container, so neither saving nor ignoring the edit is safe.
 - An edit of a tracked list by C code, such as heapq. It could not be saved once the row is garbage collected.
 
-The comparison runs once per commit, because comparing at every autoflush would take quadratic time.
+The comparison runs once per transaction, because comparing at every flush or savepoint would take quadratic time.
 """
 
 from __future__ import annotations
 
-import weakref
+import operator
 from typing import Any, Dict, Iterable, List, Optional, Set, Tuple
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from sqlalchemy import event, orm
 
 from .column_values import EncryptedColumnError
 
-_TRANSACTION = "cryptoserve.json.transaction"  # keys of Session.info
-_LISTS = "cryptoserve.json.lists"
+
+def _members(container: Any) -> Tuple[Any, ...]:
+    return (*container, *container.values()) if isinstance(container, dict) else tuple(container)
 
 
 class Snapshot:
@@ -28,94 +30,127 @@ class Snapshot:
     __slots__ = ("container", "members")
 
     def __init__(self, container: Any) -> None:
-        self.container, self.members = container, container.copy()
+        self.container, self.members = container, _members(container)
+
+    def is_edited(self) -> bool:
+        """Compares by identity, because Python regards 1 and True as equal."""
+        members = _members(self.container)
+        return len(members) != len(self.members) or not all(map(operator.is_, members, self.members))
 
 
 def _any_edited(snapshots: Iterable[Snapshot]) -> bool:
-    return any(snapshot.container != snapshot.members for snapshot in snapshots)
+    return any(map(Snapshot.is_edited, snapshots))
 
 
-class _Transaction:
-    """What a commit must know about rows that may no longer be in memory."""
+class ListSnapshots:
+    """The tracked lists of one value, as they were last loaded or written. It lives as long as that value."""
+
+    def __init__(self, name: str, snapshots: List[Snapshot]) -> None:
+        self.name, self.snapshots = name, snapshots
+        self.watch: Optional[Watch] = None
+
+    def dismiss(self) -> None:
+        self.snapshots = []
+
+    def discard(self) -> None:
+        if self.watch is not None and _any_edited(self.snapshots):
+            self.watch.discarded_edits.append(self.name)
+
+    __del__ = discard  # Keeping every loaded row until the commit would defeat yield_per.
+
+
+def name_of(state: Any, key: str) -> str:
+    return f"{state.class_.__name__}.{key}"
+
+
+def _place(state: Any, key: str) -> Tuple[Any, str]:
+    """Identifies an attribute even after its row has been garbage collected and loaded again."""
+    return state.mapper.identity_key_from_instance(state.obj()), name_of(state, key)
+
+
+class Watch:
+    """The snapshots that one transaction compares when it commits."""
 
     def __init__(self) -> None:
-        self.originals: Dict[Tuple[Any, str], Set[Snapshot]] = {}  # by the row's identity and the attribute's name
-        self.collected_edit: Optional[str] = None  # the attribute of an edited list whose row was garbage collected
+        self.originals: Dict[Tuple[Any, str], Set[Snapshot]] = {}
+        self.lists: WeakValueDictionary[Tuple[Any, str], ListSnapshots] = WeakValueDictionary()  # by state and key
+        self.discarded_edits: List[str] = []  # the attributes of edited lists that were reloaded or garbage collected
+        self.committing_savepoint: Any = None
 
-    @classmethod
-    def of(cls, session: orm.Session) -> _Transaction:
-        if _TRANSACTION not in session.info:
-            session.info[_TRANSACTION] = cls()
+    def add_originals(self, state: Any, key: str, new: List[Snapshot], earlier: List[Snapshot]) -> None:
+        """Watches the containers that were just copied, and the earlier ones whose copies the value still holds."""
+        place = _place(state, key)
+        still_held = self.originals.get(place, set()).intersection(earlier)
+        self.originals[place] = still_held.union(new)
 
-        transaction: _Transaction = session.info[_TRANSACTION]
-        return transaction
+    def add_lists(self, state: Any, key: str, lists: ListSnapshots) -> None:
+        replaced = self.lists.get((state, key))
+        if replaced is not None:
+            replaced.discard()
 
+        lists.watch = self
+        self.lists[state, key] = lists
 
-class Lists:
-    """The tracked lists of one attribute, as they were last loaded or written."""
+    def dismiss_lists(self, state: Any, key: str) -> bool:
+        """Stops watching an attribute's lists, and returns whether one was edited."""
+        lists = self.lists.pop((state, key), None)
+        if lists is None:
+            return False
 
-    def __init__(self, row: object, key: str, snapshots: List[Snapshot]) -> None:
-        self.row, self.key, self.snapshots = row, key, snapshots
-        self.value = vars(row)[key]
-        self.name = f"{type(row).__name__}.{key}"
-        self.transaction: Optional[_Transaction] = None
+        was_edited = _any_edited(lists.snapshots)
+        lists.dismiss()
+        return was_edited
 
-    def watch(self, session: orm.Session) -> None:
-        self.transaction = _Transaction.of(session)
-        if _LISTS not in session.info:
-            session.info[_LISTS] = weakref.WeakSet()
-        session.info[_LISTS].add(self)
+    def find_lost_edit(self) -> Optional[str]:
+        """Returns the problem and its fix, if there is one."""
+        for (_, name), snapshots in self.originals.items():
+            if _any_edited(snapshots):
+                return (
+                    f"a dict or list was edited after a query or flush had copied it into {name}, so the edit is not "
+                    "saved; edit it through the attribute or assign it again, or assign a copy.deepcopy if you reuse it"
+                )
 
-    def is_edited(self) -> bool:
-        is_current = vars(self.row).get(self.key) is self.value and self.value.attribute.lists is self
-        return is_current and _any_edited(self.snapshots)
-
-    def __del__(self) -> None:
-        if self.transaction is not None and self.is_edited():
-            self.transaction.collected_edit = self.name
-
-
-def watch_originals(state: Any, key: str, new: List[Snapshot], earlier: List[Snapshot]) -> None:
-    """Watches the containers that were just copied into an attribute, and earlier ones whose copies it still holds."""
-    originals = _Transaction.of(state.session).originals
-    attribute = state.mapper.identity_key_from_instance(state.obj()), f"{state.class_.__name__}.{key}"
-
-    still_held = originals.get(attribute, set()).intersection(earlier)
-    originals[attribute] = still_held.union(new)
-
-
-def _find_lost_edit(session: orm.Session) -> Optional[str]:
-    """Returns the problem and its fix, if there is one."""
-    transaction = _Transaction.of(session)
-    for (_, name), snapshots in transaction.originals.items():
-        if _any_edited(snapshots):
+        edited = [lists.name for lists in self.lists.values() if _any_edited(lists.snapshots)] + self.discarded_edits
+        if edited:
             return (
-                f"a dict or list was edited after a query or flush had copied it into {name}, so the edit is not "
-                "saved; edit it through the attribute or assign it again, or assign a copy.deepcopy if you reuse it"
+                f"a list in {edited[0]} was edited without its methods, such as by heapq, so the edit is not saved; "
+                "call sqlalchemy.orm.attributes.flag_modified after such an edit"
             )
+        return None
 
-    edited = [lists.name for lists in session.info.get(_LISTS, ()) if lists.is_edited() and lists.row in session]
-    if edited or transaction.collected_edit:
-        return (
-            f"a list in {transaction.collected_edit or edited[0]} was edited without its methods, such as by heapq, "
-            "so the edit is not saved; call sqlalchemy.orm.attributes.flag_modified after such an edit"
-        )
-    return None
+
+_watches: WeakKeyDictionary[orm.Session, Watch] = WeakKeyDictionary()
+
+
+def watch_of(session: orm.Session) -> Watch:
+    if session not in _watches:
+        _watches[session] = Watch()
+    return _watches[session]
 
 
 def _check_commit(session: orm.Session) -> None:
-    if session.in_nested_transaction() or _find_lost_edit(session) is None:
+    watch = _watches.get(session)
+    if watch is None:
+        return
+
+    # If the transaction commits while a savepoint is open, this event occurs twice with that savepoint.
+    savepoint = session.get_nested_transaction()
+    if savepoint is not None and savepoint is not watch.committing_savepoint:
+        watch.committing_savepoint = savepoint
+        return
+
+    if watch.find_lost_edit() is None:
         return
 
     session.flush()  # A pending write may include the edit. The commit's own flush comes only after this event.
-    problem = _find_lost_edit(session)
+    problem = watch.find_lost_edit()
     if problem is not None:
         raise EncryptedColumnError(problem)
 
 
 def _end_transaction(session: orm.Session, transaction: Any) -> None:
     if transaction.parent is None:
-        session.info.pop(_TRANSACTION, None)
+        _watches.pop(session, None)
 
 
 def install() -> None:
