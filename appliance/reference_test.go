@@ -3,6 +3,7 @@ package appliance_test
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -47,29 +48,82 @@ func TestReferenceAlgorithms(t *testing.T) {
 	}
 }
 
+// algorithmsTable returns a table for each class of algorithms.
 func algorithmsTable() string {
+	var classes []string
+	rows := map[string][][]string{}
+	for _, r := range algs.Rows() {
+		class := fmt.Sprint(r.Class)
+		if rows[class] == nil {
+			classes = append(classes, class)
+		}
+		rows[class] = addAlgorithm(rows[class], algorithmCells(r))
+	}
+
+	header := []string{
+		"Algorithm", "Key bits", "Security bits", "Quantum-safe", "FIPS-approved", "Implementation", "FIPS alternative",
+		"Maximum plaintext", "Standard",
+	}
 	var b strings.Builder
-	b.WriteString("| Algorithm | Class | Key bits | Security bits | Quantum-safe | FIPS-approved | " +
-		"Implementation | FIPS alternative | Maximum plaintext | Standard |\n")
-	b.WriteString("|---|---|---|---|---|---|---|---|---|---|\n")
-	or := func(n uint64) string {
+	for _, class := range classes {
+		fmt.Fprintf(&b, "\n### Class `%s`\n\n%s", class, tableOfUsedColumns(header, rows[class]))
+	}
+	return b.String()
+}
+
+func algorithmCells(r algs.Row) []string {
+	name, quantum := string(r.Name), "no"
+	if r.ReadOnly {
+		name += " (read only)"
+	}
+	if r.QuantumSafe {
+		quantum = "yes"
+	}
+
+	unlessZero := func(n uint64) string {
 		if n == 0 {
 			return ""
 		}
 		return strconv.FormatUint(n, 10)
 	}
-	for _, r := range algs.Rows() {
-		name, quantum := string(r.Name), "no"
-		if r.ReadOnly {
-			name += " (read only)"
-		}
-		if r.QuantumSafe {
-			quantum = "yes"
-		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %d | %s | %s | %s | %s | %s | %s |\n", name, r.Class, or(uint64(r.KeyBits)), r.SecurityBits,
-			quantum, r.Approval, r.Runs, r.Instead, or(r.MaxPlaintext), r.Source)
+	return []string{
+		name, unlessZero(uint64(r.KeyBits)), fmt.Sprint(r.SecurityBits), quantum, fmt.Sprint(r.Approval), fmt.Sprint(r.Runs),
+		string(r.Instead), unlessZero(r.MaxPlaintext), r.Source,
 	}
-	return b.String()
+}
+
+// addAlgorithm appends a row, or adds its name to one that has the same properties.
+func addAlgorithm(rows [][]string, cells []string) [][]string {
+	for _, row := range rows {
+		if slices.Equal(row[1:], cells[1:]) {
+			row[0] += ", " + cells[0]
+			return rows
+		}
+	}
+	return append(rows, cells)
+}
+
+// tableOfUsedColumns returns a Markdown table without the columns that are empty in every row.
+func tableOfUsedColumns(header []string, rows [][]string) string {
+	var used []int
+	for column := range header {
+		if slices.ContainsFunc(rows, func(row []string) bool { return row[column] != "" }) {
+			used = append(used, column)
+		}
+	}
+
+	line := func(row []string) string {
+		text := "|"
+		for _, column := range used {
+			text += " " + row[column] + " |"
+		}
+		return text + "\n"
+	}
+	table := line(header) + strings.Repeat("|---", len(used)) + "|\n"
+	for _, row := range rows {
+		table += line(row)
+	}
+	return table
 }
 
 // TestDependenciesAreDocumented checks that docs/internals/dependencies.md lists every third-party library imported by

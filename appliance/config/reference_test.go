@@ -32,8 +32,8 @@ A node reads one YAML file, given with ´--config FILE´. Unknown keys are error
 - **Strings** keep their literal text, even ´0012´ or ´yes´. An unquoted ´null´ or ´~´ leaves an optional setting unset.
 - **Syntax:** the file is one YAML document, and a comment needs a space before its ´#´. A node does not start with a
   file that it cannot read completely; the error gives the line.
-- **Reload:** ´systemctl reload cryptoserve´ (SIGHUP) applies the keys marked "yes". If any other key has changed, the
-  reload applies nothing and the node must be restarted.
+- **Reload:** ´systemctl reload cryptoserve´ (SIGHUP) applies a changed file. If a key that needs a restart has changed,
+  the reload applies nothing.
 - **Integers** are decimal, even ´030´, unless they start with ´0x´; ´8.5´ and ´1.000´ are errors.
 - **Durations** have the unit ´d´, ´h´, ´m´ (minutes) or ´s´, such as ´400d´ or ´1h30m´.
 - A **secret file** contains a single line and may be [readable by its owner and group](../operate/tls.md#secret-files) only.
@@ -47,22 +47,27 @@ func TestConfigurationReference(t *testing.T) {
 	r.WriteString(strings.ReplaceAll(referenceIntro, "´", "`"))
 	defaults := reflect.ValueOf(Default())
 	var sections []reflect.StructField
-	r.WriteString("\n## Top-level keys\n" + tableHeader)
 	for _, f := range settings(defaults.Type()) {
 		if f.Type.Kind() == reflect.Struct {
 			sections = append(sections, f)
 			continue
 		}
-		r.addKey("", defaults, f, reloads(f.Index))
+		r.addKey("", defaults, f)
+		r.addReload(keyName(f), f.Index)
 	}
+	r.writeSection("Top-level keys", "")
+
 	for _, section := range sections {
-		text, _ := r.describe(defaults.Type(), section)
-		_, _ = fmt.Fprintf(r, "\n## %s\n\n%s\n%s", keyName(section), text, tableHeader)
+		prefix := keyName(section) + "."
 		for _, f := range settings(section.Type) {
-			index := []int{section.Index[0], f.Index[0]}
-			r.addKey(keyName(section)+".", defaults.FieldByIndex(section.Index), f, reloads(index))
+			r.addKey(prefix, defaults.FieldByIndex(section.Index), f)
+			r.addReload(prefix+keyName(f), []int{section.Index[0], f.Index[0]})
 		}
+
+		text, _ := r.describe(defaults.Type(), section)
+		r.writeSection(keyName(section), text)
 	}
+
 	if testenv.Generating() && !t.Failed() {
 		if err := os.WriteFile(referencePage, []byte(r.String()), 0o644); err != nil { // #nosec G306 -- a page of the manual
 			t.Fatal(err)
@@ -73,17 +78,44 @@ func TestConfigurationReference(t *testing.T) {
 	}
 }
 
-const tableHeader = "\n| Key | Type | Default | Reload | Description |\n|---|---|---|---|---|\n"
+const tableHeader = "| Key | Type | Default | Description |\n|---|---|---|---|\n"
 
 // reference builds the reference page.
 type reference struct {
 	strings.Builder
 	t    *testing.T
 	docs map[string]string // by Type.Field
+
+	// The keys that were added since the last section was written.
+	rows       string
+	restarting []string
+	reloadable bool // at least one needs no restart
+}
+
+// writeSection writes the keys that were added, after the section's text and the keys that need a restart.
+func (r *reference) writeSection(title, text string) {
+	restart := "No key needs a restart."
+	if !r.reloadable {
+		restart = "Every key needs a restart."
+	} else if len(r.restarting) > 0 {
+		restart = "These keys need a restart: `" + strings.Join(r.restarting, "`, `") + "`."
+	}
+
+	_, _ = fmt.Fprintf(r, "\n## %s\n\n%s\n\n%s%s", title, strings.TrimSpace(text+" "+restart), tableHeader, r.rows)
+	r.rows, r.restarting, r.reloadable = "", nil, false
+}
+
+// addReload records whether a change of the key at the given field index needs a restart.
+func (r *reference) addReload(key string, index []int) {
+	if reloads(index) {
+		r.reloadable = true
+	} else {
+		r.restarting = append(r.restarting, key)
+	}
 }
 
 // addKey adds the row for a field of parent, followed by the rows of any nested keys.
-func (r *reference) addKey(prefix string, parent reflect.Value, f reflect.StructField, reload string) {
+func (r *reference) addKey(prefix string, parent reflect.Value, f reflect.StructField) {
 	key := prefix + keyName(f)
 	text, fallback := r.describe(parent.Type(), f)
 	if value := parent.FieldByIndex(f.Index); !value.IsZero() || f.Type.Kind() == reflect.Bool {
@@ -92,7 +124,7 @@ func (r *reference) addKey(prefix string, parent reflect.Value, f reflect.Struct
 		}
 		fallback = "`" + strings.Replace(fmt.Sprint(reflect.Indirect(value)), "m0s", "m", 1) + "`"
 	}
-	_, _ = fmt.Fprintf(r, "| `%s` | %s | %s | %s | %s |\n", key, r.typeName(f.Type), fallback, reload, text)
+	r.rows += fmt.Sprintf("| `%s` | %s | %s | %s |\n", key, r.typeName(f.Type), fallback, text)
 
 	nested := f.Type
 	if nested.Kind() == reflect.Slice {
@@ -103,7 +135,7 @@ func (r *reference) addKey(prefix string, parent reflect.Value, f reflect.Struct
 	}
 	if nested.Kind() == reflect.Struct {
 		for _, inner := range settings(nested) {
-			r.addKey(key+".", reflect.Zero(nested), inner, reload)
+			r.addKey(key+".", reflect.Zero(nested), inner)
 		}
 	}
 }
@@ -147,8 +179,8 @@ func (r *reference) typeName(t reflect.Type) string {
 	}
 }
 
-// reloads changes one field of a Config and reports whether RestartRequired accepts the change, as "yes" or "no".
-func reloads(index []int) string {
+// reloads changes one field of a Config and reports whether RestartRequired accepts the change.
+func reloads(index []int) bool {
 	var before, after Config
 	switch v := reflect.ValueOf(&after).Elem().FieldByIndex(index); v.Kind() {
 	case reflect.String:
@@ -164,10 +196,7 @@ func reloads(index []int) string {
 	default:
 		v.SetInt(1)
 	}
-	if len(before.RestartRequired(&after)) > 0 {
-		return "no"
-	}
-	return "yes"
+	return len(before.RestartRequired(&after)) == 0
 }
 
 // settings returns the fields of a struct that the YAML decoder fills.

@@ -16,10 +16,9 @@ const referenceHead = `# Findings
 
 A finding is a condition that requires operator action: immediately (page), within days (ticket) or when convenient
 (notice). [Monitoring](../operate/monitoring.md) shows where findings appear. A linked code leads to its runbook.
-
-| Code | Urgency | Scope | Meaning |
-|---|---|---|---|
 `
+
+const tableHead = "\n## Urgency: %s\n\n| Code | Scope | Meaning |\n|---|---|---|\n"
 
 // TestReference checks that the manual lists exactly the declared findings.
 func TestReference(t *testing.T) {
@@ -35,7 +34,11 @@ func TestReference(t *testing.T) {
 	}
 	var want strings.Builder
 	want.WriteString(referenceHead)
-	for _, k := range Kinds {
+	for i, k := range Kinds {
+		if i == 0 || k.Urgency != Kinds[i-1].Urgency {
+			fmt.Fprintf(&want, tableHead, k.Urgency)
+		}
+
 		code := "`" + k.Code + "`"
 		if alert := alerts[k.Code]; alert != "" {
 			code = "[" + code + "](../runbooks/alerts.md#" + alert + ")"
@@ -45,7 +48,7 @@ func TestReference(t *testing.T) {
 		if k.Acceptable {
 			k.Meaning += ". Can be [accepted](../operate/monitoring.md#accept-a-finding)"
 		}
-		fmt.Fprintf(&want, "| %s | %s | %s | %s |\n", code, k.Urgency, k.Scope, k.Meaning)
+		fmt.Fprintf(&want, "| %s | %s | %s |\n", code, k.Scope, k.Meaning)
 	}
 	if testenv.Generating() {
 		if err := os.WriteFile(page, []byte(want.String()), 0o600); err != nil {

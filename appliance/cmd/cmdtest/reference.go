@@ -100,7 +100,7 @@ func writeProgram(b *strings.Builder, root *cobra.Command) {
 
 	ungrouped := &cobra.Group{Title: "Commands"}
 	for _, group := range append(slices.Clone(root.Groups()), ungrouped) {
-		entries := indexEntries(groups[group.ID], "")
+		entries := indexEntries(groups[group.ID])
 		if entries != "" && group.ID != topicsGroup {
 			fmt.Fprintf(b, "\n### %s\n\n%s", strings.TrimSuffix(group.Title, ":"), entries)
 		}
@@ -112,18 +112,38 @@ func writeProgram(b *strings.Builder, root *cobra.Command) {
 	}
 }
 
-// indexEntries returns a two-level list with the usage line and summary of each visible command and subcommand.
-func indexEntries(commands []*cobra.Command, indent string) string {
+// indexEntries returns a list with the summary and the subcommands of each visible command.
+func indexEntries(commands []*cobra.Command) string {
 	var b strings.Builder
 	for _, cmd := range commands {
 		if cmd.Hidden {
 			continue
 		}
 
-		fmt.Fprintf(&b, "%s- `%s %s`: %s.\n", indent, cmd.Parent().CommandPath(), cmd.Use, cmd.Short)
-		b.WriteString(indexEntries(cmd.Commands(), "  "))
+		fmt.Fprintf(&b, "- `%s`: %s.\n", cmd.CommandPath(), cmd.Short)
+		if names := subcommands(cmd); len(names) > 0 {
+			fmt.Fprintf(&b, "  - `%s`\n", strings.Join(names, "`, `"))
+		}
 	}
 	return b.String()
+}
+
+// subcommands returns the visible commands below cmd, each with its path from there.
+func subcommands(cmd *cobra.Command) (names []string) {
+	for _, sub := range cmd.Commands() {
+		if sub.Hidden {
+			continue
+		}
+
+		nested := subcommands(sub)
+		if len(nested) == 0 {
+			names = append(names, sub.Name())
+		}
+		for _, name := range nested {
+			names = append(names, sub.Name()+" "+name)
+		}
+	}
+	return names
 }
 
 func writeHelp(b *strings.Builder, cmd *cobra.Command) {
