@@ -228,10 +228,47 @@ def test_an_edit_of_a_container_that_left_the_value_is_allowed(session):
     session.add(deleted)
     session.flush()
 
-    tags.append(1)
     del note.data["tags"]
     session.delete(deleted)
+    session.flush()
+
+    tags.append(1)
     assert saved(session) == {"people": [{"name": "ann"}]}
+
+
+def test_a_later_write_does_not_hide_an_edit(session):
+    original = {}
+    note = Note(id=2, data=original)
+    session.add(note)
+    session.flush()
+
+    original["age"] = 7
+    note.data = {**note.data, "name": "ann"}
+    with pytest.raises(EncryptedColumnError, match="had copied it"):
+        session.commit()
+
+
+def test_a_member_from_another_rows_mutable_dict_is_copied(session):
+    second = Note(id=2, mutable={"parent": session.get(Note, 1).mutable})
+    session.add(second)
+    session.flush()
+
+    second.mutable["parent"].clear()
+    assert (saved(session, Note.mutable), saved(session, Note.mutable, key=2)) == (document(), {"parent": {}})
+
+
+def test_an_unflushed_object_can_be_copied(session):
+    note = copy.deepcopy(Note(id=2, data={}))
+    note.data.update(self="/notes/2")
+    session.add(note)
+    assert saved(session, key=2) == {"self": "/notes/2"}
+
+
+def test_a_cached_object_that_is_merged_onto_a_loaded_one(session):
+    cached = pickle.loads(pickle.dumps(note := session.get(Note, 1)))
+    session.merge(cached, load=False).data["age"] = 7
+    assert saved(session) == note.data == {**document(), "age": 7}
+    assert cached.data == document()
 
 
 @pytest.mark.parametrize("write", [orm.Session.add, orm.Session.merge])

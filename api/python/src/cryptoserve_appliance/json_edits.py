@@ -19,6 +19,7 @@ from . import column_values, json_snapshots, sql_guard
 from .json_snapshots import ListSnapshots, Snapshot, watch_of
 
 _PICKLED = "cryptoserve.json"  # the key of the tracked values in an object's pickled state
+_MERGED = "_sa_event_merge_wo_load"  # the only event of merge(load=False) onto a loaded row, which Mutable uses too
 
 
 class _Attribute:
@@ -57,7 +58,7 @@ def _edit(method: Callable[..., Any], only_if_resized: bool = False) -> Any:
     """Returns a method of dict or list that also reports its call."""
 
     @functools.wraps(method)
-    def edit(self: Any, *arguments: Any, **options: Any) -> Any:
+    def edit(self: Any, /, *arguments: Any, **options: Any) -> Any:
         size = len(self)
         try:
             return method(self, *arguments, **options)
@@ -99,9 +100,9 @@ class TrackedList(_Tracked, List[Any]):
     sort = _edit(list.sort)
 
 
-def _reports_itself(value: Any, key: str) -> bool:
+def _reports_itself(value: Any, attribute: _Attribute) -> bool:
     """Whether the value is a MutableDict or MutableList of this attribute alone. It does not report its members."""
-    return isinstance(value, Mutable) and list(value._parents.values()) == [key]
+    return isinstance(value, Mutable) and dict(value._parents) == {sqlalchemy.inspect(attribute.row): attribute.key}
 
 
 class _Tracker:
@@ -114,7 +115,8 @@ class _Tracker:
         self.earlier_originals: List[Snapshot] = []
 
     def track(self, value: Any) -> Any:
-        if not isinstance(value, (dict, list)):
+        awaits_flush = self.source == "unpickled" and not isinstance(value, (_Tracked, Mutable))
+        if awaits_flush or not isinstance(value, (dict, list)):
             return value
 
         value = self._keep_or_copy(value)
@@ -131,7 +133,7 @@ class _Tracker:
         return value
 
     def _keep_or_copy(self, value: Any) -> Any:
-        if self.source == "unpickled" or _reports_itself(value, self.attribute.key):
+        if self.source == "unpickled" or _reports_itself(value, self.attribute):
             return value
 
         is_own = isinstance(value, _Tracked) and value.attribute is not None and value.attribute.is_same(self.attribute)
@@ -193,7 +195,7 @@ def _watch(mapper: Any, _model: Any) -> None:
         watch = watch_of(state.session)
         for key in keys:
             watch.dismiss_lists(state, key)
-            watch.add_originals(state, key, new=[], earlier=[])
+            watch.dismiss_originals(state, key)
 
     def attached(session: Any, state: Any) -> None:
         if state.mapper is not mapper:
@@ -225,6 +227,8 @@ def _watch(mapper: Any, _model: Any) -> None:
     }
     for name, listener in listeners.items():
         event.listen(mapper, name, listener, raw=True)
+    if hasattr(mapper.class_manager.dispatch, _MERGED):
+        event.listen(mapper, _MERGED, refreshed, raw=True)
     event.listen(orm.Session, "detached_to_persistent", attached, raw=True)
 
 

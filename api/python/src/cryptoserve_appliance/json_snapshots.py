@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import operator
 from typing import Any, Dict, Iterable, List, Optional, Set, Tuple
-from weakref import WeakKeyDictionary, WeakValueDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary, ref
 
 from sqlalchemy import event, orm
 
@@ -47,14 +47,14 @@ class ListSnapshots:
 
     def __init__(self, name: str, snapshots: List[Snapshot]) -> None:
         self.name, self.snapshots = name, snapshots
-        self.watch: Optional[Watch] = None
+        self.discarded_edits: List[str] = []  # that of the transaction which watches the lists
 
     def dismiss(self) -> None:
         self.snapshots = []
 
     def discard(self) -> None:
-        if self.watch is not None and _any_edited(self.snapshots):
-            self.watch.discarded_edits.append(self.name)
+        if _any_edited(self.snapshots):
+            self.discarded_edits.append(self.name)
 
     __del__ = discard  # Keeping every loaded row until the commit would defeat yield_per.
 
@@ -75,20 +75,26 @@ class Watch:
         self.originals: Dict[Tuple[Any, str], Set[Snapshot]] = {}
         self.lists: WeakValueDictionary[Tuple[Any, str], ListSnapshots] = WeakValueDictionary()  # by state and key
         self.discarded_edits: List[str] = []  # the attributes of edited lists that were reloaded or garbage collected
-        self.committing_savepoint: Any = None
+        self.committing_savepoint: Optional[ref[Any]] = None  # a strong reference would keep the session alive
 
     def add_originals(self, state: Any, key: str, new: List[Snapshot], earlier: List[Snapshot]) -> None:
-        """Watches the containers that were just copied, and the earlier ones whose copies the value still holds."""
+        """Watches the containers that were just copied. Earlier ones stay if edited, or if their copy is in use."""
         place = _place(state, key)
-        still_held = self.originals.get(place, set()).intersection(earlier)
-        self.originals[place] = still_held.union(new)
+        copied_again = {id(snapshot.container) for snapshot in new}
+        watched = {snapshot for snapshot in self.originals.get(place, ()) if id(snapshot.container) not in copied_again}
+
+        edited = filter(Snapshot.is_edited, watched)
+        self.originals[place] = watched.intersection(earlier).union(edited, new)
+
+    def dismiss_originals(self, state: Any, key: str) -> None:
+        self.originals.pop(_place(state, key), None)
 
     def add_lists(self, state: Any, key: str, lists: ListSnapshots) -> None:
         replaced = self.lists.get((state, key))
         if replaced is not None:
             replaced.discard()
 
-        lists.watch = self
+        lists.discarded_edits = self.discarded_edits
         self.lists[state, key] = lists
 
     def dismiss_lists(self, state: Any, key: str) -> bool:
@@ -107,7 +113,7 @@ class Watch:
             if _any_edited(snapshots):
                 return (
                     f"a dict or list was edited after a query or flush had copied it into {name}, so the edit is not "
-                    "saved; edit it through the attribute or assign it again, or assign a copy.deepcopy if you reuse it"
+                    "saved; edit it through the attribute instead, or assign a copy.deepcopy if you reuse it"
                 )
 
         edited = [lists.name for lists in self.lists.values() if _any_edited(lists.snapshots)] + self.discarded_edits
@@ -135,8 +141,8 @@ def _check_commit(session: orm.Session) -> None:
 
     # If the transaction commits while a savepoint is open, this event occurs twice with that savepoint.
     savepoint = session.get_nested_transaction()
-    if savepoint is not None and savepoint is not watch.committing_savepoint:
-        watch.committing_savepoint = savepoint
+    if savepoint is not None and ref(savepoint) != watch.committing_savepoint:
+        watch.committing_savepoint = ref(savepoint)
         return
 
     if watch.find_lost_edit() is None:
