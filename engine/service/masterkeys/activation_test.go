@@ -276,3 +276,19 @@ func TestShreddingIsIncompleteWhileABucketKeepsVersions(t *testing.T) {
 		}
 	}
 }
+
+// The rotation command returns as soon as the key waits for an operator, so its output must already name that step.
+func TestOperatorStepIsNamedDuringTheTransfer(t *testing.T) {
+	f := newReportFixture(t)
+	f.AddMember(2)
+	f.Check(f.request(f.Operator, masterkeys.RotationSpec{}))
+	f.settle()
+
+	list, err := f.Engine.MasterKeys.MasterKeys(t.Context(), f.Operator)
+	f.Check(err)
+
+	step := list.List[len(list.List)-1].OperatorStep
+	if step == "" || !strings.Contains(list.NextStep, "host-2") || !strings.Contains(list.NextStep, step) {
+		t.Errorf("the next step is %q, want the transfer to host-2 and %q", list.NextStep, step)
+	}
+}

@@ -219,9 +219,10 @@ func (m *MasterKeyInfo) nextStep() string {
 	case len(waiting) > 0 && len(failures) > 0:
 		return "The new master key has not reached the HSM of " + strings.Join(waiting, ", ") + " yet. " + strings.Join(failures, ". ")
 	case len(waiting) > 0 && len(m.Nodes) == 1:
-		return "The new master key is being activated. Check again shortly."
+		return cmp.Or(m.OperatorStep, "The new master key is being activated. Check again shortly.")
 	case len(waiting) > 0:
-		return "The new master key is being transferred to " + strings.Join(waiting, ", ") + ". Check again shortly."
+		return "The new master key is being transferred to " + strings.Join(waiting, ", ") + ". " +
+			cmp.Or(m.OperatorStep, "Check again shortly.")
 	case m.OperatorStep != "":
 		return m.OperatorStep
 	case pending:
