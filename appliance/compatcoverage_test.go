@@ -74,7 +74,7 @@ func TestCompatConfigurationCoversEveryKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	settings := []any{releasedYAML(t, compat.Previous, datadir.ConfigFile), releasedYAML(t, compat.Previous, settingsFile)}
-	keys := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllSubmatch(page, -1)
+	keys := regexp.MustCompile("(?m)^\\| `([^`]+)` ").FindAllSubmatch(page, -1)
 	if len(keys) == 0 {
 		t.Fatal("the reference page lists no keys")
 	}

@@ -12,7 +12,7 @@ import (
 // TestInvariantsAreDocumented requires a listed test for each invariant. TestReferencesExist checks that it exists.
 func TestInvariantsAreDocumented(t *testing.T) {
 	testenv.Convention(t)
-	const page = "docs/security/assurance.md"
+	const page = "docs/internals/assurance.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	examplesPage   = "docs/reference/examples.md"
+	examplesPage   = "docs/internals/examples.md"
 	algorithmsPage = "docs/reference/algorithms.md"
 )
 

@@ -22,8 +22,8 @@ import (
 // The tests in this file compare tables in the manual, such as derivation labels, login failure causes and HSM
 // profiles, with the code and report entries missing from either side.
 
-// TestDerivationsAreDocumented compares the key derivation and domain separation labels in docs/reference/keys.md with
-// those in the code.
+// TestDerivationsAreDocumented compares the key derivation and domain separation labels in the manual with those in the
+// code.
 func TestDerivationsAreDocumented(t *testing.T) {
 	testenv.Convention(t)
 	testenv.Slow(t)
@@ -64,12 +64,13 @@ func TestDerivationsAreDocumented(t *testing.T) {
 		})
 	}
 	documented := map[string]bool{}
-	for _, row := range tableRows(t, "docs/reference/keys.md", "Derivations") {
+	const reference, internals = "docs/reference/keys.md", "docs/internals/derivations.md"
+	for _, row := range slices.Concat(tableRows(t, reference, "Derivations"), tableRows(t, internals, "Derivations")) {
 		for _, m := range regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(strings.Join(row, " "), -1) {
 			documented[m[1]] = true
 		}
 	}
-	compareSets(t, "docs/reference/keys.md", "label", documented, coded, 20)
+	compareSets(t, reference+" or "+internals, "label", documented, coded, 20)
 }
 
 // TestSignInCausesAreDocumented compares the causes in docs/operate/sso.md with the constants in the code.

@@ -37,6 +37,7 @@ A node reads one YAML file, given with ´--config FILE´. Unknown keys are error
 - **Integers** are decimal, even ´030´, unless they start with ´0x´; ´8.5´ and ´1.000´ are errors.
 - **Durations** have the unit ´d´, ´h´, ´m´ (minutes) or ´s´, such as ´400d´ or ´1h30m´.
 - A **secret file** contains a single line and may be [readable by its owner and group](../operate/tls.md#secret-files) only.
+- A key in parentheses holds the file's content instead of its path, and is allowed only in the cluster settings.
 - ´[]´ in a key stands for each entry of a list.
 `
 
@@ -118,6 +119,15 @@ func (r *reference) addReload(key string, index []int) {
 func (r *reference) addKey(prefix string, parent reflect.Value, f reflect.StructField) {
 	key := prefix + keyName(f)
 	text, fallback := r.describe(parent.Type(), f)
+	if m := inlineContent.FindStringSubmatch(text); m != nil {
+		fileKey := "| `" + prefix + m[1] + "` "
+		if !strings.Contains(r.rows, fileKey) {
+			r.t.Errorf("%s must follow %s", key, m[1])
+		}
+		r.rows = strings.Replace(r.rows, fileKey, fileKey+"(`"+keyName(f)+"`) ", 1)
+		return
+	}
+
 	if value := parent.FieldByIndex(f.Index); !value.IsZero() || f.Type.Kind() == reflect.Bool {
 		if fallback != "" {
 			r.t.Errorf("%s: remove the default from the comment; it is taken from Default()", key)
@@ -139,6 +149,9 @@ func (r *reference) addKey(prefix string, parent reflect.Value, f reflect.Struct
 		}
 	}
 }
+
+// inlineContent matches the description of a key that replaces a file in the cluster settings.
+var inlineContent = regexp.MustCompile("^The content of `(\\w+)`, in the cluster settings only\\.$")
 
 var pagePath = regexp.MustCompile(`docs/(\w+/[\w-]+\.md)`)
 
