@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
@@ -106,6 +107,8 @@ func (u *upgrade) upgradeCluster(ctx context.Context, c *client.Client, only str
 			if done, err = callWithTimeout(ctx, u.app, c, withArg((*client.Client).UpgradeNode, request)); err == nil {
 				plan.Restarted = append(plan.Restarted, next.ID)
 				u.noteRestart(next.Name, done)
+			} else {
+				err = fmt.Errorf("cannot upgrade %s: %w", stripControlChars(next.Name), err)
 			}
 		}
 		if err := u.pause(ctx, why, err); err != nil {

@@ -72,6 +72,7 @@ esac
 		}
 		upgrade(5, installed.says)
 	}
+	f.expect(5, "cannot upgrade ", "", "upgrade", "--all")
 	f.expect(5, "cryptoserve upgrade", "", "cluster", "restart", "--interrupt")
 	upgrade(0, release.Version+" -> 9.9", "--interrupt")
 	f.awaitState(d, lines, "ready")
