@@ -49,6 +49,9 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (
 	if err != nil {
 		return false, err
 	}
+	if k.scanned.First == span.First { // spares reading a segment again while a hold covers one of its records
+		span = k.scanned
+	}
 	if k.held = k.Needed(span, k.diskNearlyFull()); k.held {
 		return false, nil
 	}
@@ -75,8 +78,8 @@ func (k *RetentionWorker) removeOldest(ctx context.Context, refs []segmentRef) (
 	if written.After(span.To) {
 		span.To = written
 	}
-	if k.Needed(span, k.diskNearlyFull()) { // check again; time has passed and span may have grown
-		k.postponeRemoval(now.Add(recheckDelay), nil)
+	k.scanned = span
+	if k.held = k.Needed(span, k.diskNearlyFull()); k.held { // check again; time has passed and span may have grown
 		return false, nil
 	}
 	if ref.first > from.next { // check the disk before signing for missing records

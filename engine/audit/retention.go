@@ -110,6 +110,7 @@ type RetentionWorker struct {
 	startTimes       map[uint64]time.Time // cached time of each segment's first record
 	recheckAt        time.Time            // when to retry removing the oldest segment
 	removalErr       error                // why the oldest segment could not be removed
+	scanned          Span                 // the oldest segment, widened to the times of its records once it was read
 	held             bool                 // the oldest segment has expired but is still needed
 	chainErr         error                // set if the log contradicts the signed statement
 	compressFailures map[uint64]time.Time // time of each segment's last failed compression

@@ -180,6 +180,26 @@ func TestNeededRecordOutOfOrderStays(t *testing.T) {
 	}
 }
 
+// A node that loses its lease while it reads a segment cannot rule out a hold. A full disk must not wait long for that.
+func TestRemovalResumesOnceASegmentIsNoLongerNeeded(t *testing.T) {
+	l := mustOpen(t, smallConfig(t))
+	appendHours(t, l, 20*24)
+
+	calls := 0
+	k := workerAt(t, l, newKey(t), 40, func(c *RetentionConfig) {
+		c.Needed = func(Span, bool) bool {
+			calls++
+			return calls == 2 // the check that follows the read
+		}
+	})
+	check(t, k.runOnce(t.Context()))
+	check(t, k.runOnce(t.Context()))
+
+	if k.statement.Removed == nil {
+		t.Errorf("nothing was removed, and the next attempt is at %s", k.recheckAt)
+	}
+}
+
 var errCrash = errors.New("the process has ended")
 
 // TestCrashAtEachStep crashes before each step of compression and removal. No data is lost, the log still verifies, and
