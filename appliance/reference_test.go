@@ -36,7 +36,7 @@ func TestReferenceAlgorithms(t *testing.T) {
 	if !found || !closed {
 		t.Fatalf("%s has no place for the table", algorithmsPage)
 	}
-	want := algorithmsTable()
+	want := algorithmTables()
 	if testenv.Generating() {
 		if err := os.WriteFile(algorithmsPage, []byte(before+begin+want+end+after), 0o600); err != nil {
 			t.Fatal(err)
@@ -48,8 +48,8 @@ func TestReferenceAlgorithms(t *testing.T) {
 	}
 }
 
-// algorithmsTable returns a table for each class of algorithms.
-func algorithmsTable() string {
+// algorithmTables returns a table for each class of algorithms.
+func algorithmTables() string {
 	var classes []string
 	rows := map[string][][]string{}
 	for _, r := range algs.Rows() {

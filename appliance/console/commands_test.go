@@ -11,11 +11,7 @@ import (
 // TestCommandsCannotContradictTheirForms rejects every literal value, and every switch that a user could clear in the
 // form. TestDocumentedCommandsExist checks that the CLI accepts the commands.
 func TestCommandsCannotContradictTheirForms(t *testing.T) {
-	source, err := fs.ReadFile(Manual, commandIndex)
-	if err != nil {
-		t.Fatal(err)
-	}
-	index := strings.ReplaceAll(string(source), "`: ", " ")
+	commands := indexedCommands(t)
 
 	for command, want := range map[string]string{
 		"cryptoserve backup schedule --every INTERVAL":   "",
@@ -25,7 +21,7 @@ func TestCommandsCannotContradictTheirForms(t *testing.T) {
 		"cryptoserve backup restore {} --force --yes":    "--force",
 		"cryptoserve secret set {} --label NAME=example": "NAME=example",
 	} {
-		if got := strings.Join(literalWords(index, command), " "); got != want {
+		if got := strings.Join(literalWords(commands, command), " "); got != want {
 			t.Errorf("%s: got the literal words %q, want %q", command, got, want)
 		}
 	}
@@ -35,7 +31,7 @@ func TestCommandsCannotContradictTheirForms(t *testing.T) {
 			if strings.HasPrefix(line, "#") {
 				continue
 			}
-			for _, word := range literalWords(index, line) {
+			for _, word := range literalWords(commands, line) {
 				t.Errorf("%s: %q can contradict the form; use an uppercase placeholder, or omit it", op.name, word)
 			}
 		}
@@ -50,11 +46,10 @@ var (
 	fixedSwitches = []string{"--yes", "--all", "--service", "--reseal"}
 )
 
-// literalWords returns the values and switches of a command line that are neither its target nor placeholders. index
-// is the text of the command index.
-func literalWords(index, line string) (literal []string) {
+// literalWords returns the values and switches of a command line that are neither its target nor placeholders.
+func literalWords(commands map[string]bool, line string) (literal []string) {
 	words := strings.Fields(commandName.FindString(line))
-	for len(words) > 1 && !strings.Contains(index, "- `"+strings.Join(words, " ")+" ") {
+	for len(words) > 1 && !commands[strings.Join(words, " ")] {
 		words = words[:len(words)-1]
 	}
 	arguments := strings.Fields(line)[len(words):]
@@ -68,6 +63,32 @@ func literalWords(index, line string) (literal []string) {
 		}
 	}
 	return literal
+}
+
+// indexEntry matches a command in the command index, and the line that lists its subcommands.
+var indexEntry = regexp.MustCompile("(?m)^- `(cryptoserved? [a-z-]+)`: .*(?:\n  - `(.*)`)?")
+
+// indexedCommands returns the full names of the commands in the command index, including groups of subcommands.
+func indexedCommands(t *testing.T) map[string]bool {
+	t.Helper()
+	source, err := fs.ReadFile(Manual, commandIndex)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	commands := map[string]bool{}
+	for _, entry := range indexEntry.FindAllStringSubmatch(string(source), -1) {
+		commands[entry[1]] = true
+
+		for subcommand := range strings.SplitSeq(entry[2], "`, `") {
+			name := entry[1]
+			for word := range strings.FieldsSeq(subcommand) {
+				name += " " + word
+				commands[name] = true
+			}
+		}
+	}
+	return commands
 }
 
 func TestOnlyACompleteCommandIsCalledEquivalent(t *testing.T) {

@@ -110,13 +110,15 @@ func TestLinksToTheManual(t *testing.T) {
 		check(f.Key(), manual.URL(f.Manual))
 	}
 	reference, _ := fs.ReadFile(Manual, findingsReference)
-	row := regexp.MustCompile("(?m)^\\| \\[?`([a-z-]+)`.*?\\| (page|ticket|notice) ")
+	_, noticeTable, _ := strings.Cut(string(reference), "## Urgency: notice")
+	row := regexp.MustCompile("(?m)^\\| \\[?`([a-z-]+)`")
 	rows := row.FindAllStringSubmatch(string(reference), -1)
 	notices := 0
 	for _, m := range rows {
 		help := findingHelp(m[1])
 		check(m[1], help.URL)
-		if m[2] != "notice" && !strings.Contains(help.URL, "/runbooks/alerts#") {
+		isNotice := strings.Contains(noticeTable, "\n"+m[0])
+		if !isNotice && !strings.Contains(help.URL, "/runbooks/alerts#") {
 			t.Errorf("%s links to %s, want its runbook", m[1], help.URL)
 		}
 		if noticeGuides[m[1]] != "" {
@@ -129,11 +131,10 @@ func TestLinksToTheManual(t *testing.T) {
 }
 
 func TestLinkedCommandsExist(t *testing.T) {
-	source, _ := fs.ReadFile(Manual, commandIndex)
-	index := strings.ReplaceAll(string(source), "`: ", " ")
+	commands := indexedCommands(t)
 
 	for command := range commandGuides {
-		if !strings.Contains(index, "- `cryptoserve "+command+" ") {
+		if !commands["cryptoserve "+command] {
 			t.Errorf("commandGuides has the unknown command %q", command)
 		}
 	}

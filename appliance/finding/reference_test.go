@@ -32,13 +32,9 @@ func TestReference(t *testing.T) {
 	for _, m := range regexp.MustCompile("### (\\w+)\n\n`([a-z-]+)`:").FindAllStringSubmatch(string(runbook), -1) {
 		alerts[m[2]] = strings.ToLower(m[1])
 	}
-	var want strings.Builder
-	want.WriteString(referenceHead)
-	for i, k := range Kinds {
-		if i == 0 || k.Urgency != Kinds[i-1].Urgency {
-			fmt.Fprintf(&want, tableHead, k.Urgency)
-		}
 
+	rows := map[Urgency]string{}
+	for _, k := range Kinds {
 		code := "`" + k.Code + "`"
 		if alert := alerts[k.Code]; alert != "" {
 			code = "[" + code + "](../runbooks/alerts.md#" + alert + ")"
@@ -48,8 +44,16 @@ func TestReference(t *testing.T) {
 		if k.Acceptable {
 			k.Meaning += ". Can be [accepted](../operate/monitoring.md#accept-a-finding)"
 		}
-		fmt.Fprintf(&want, "| %s | %s | %s |\n", code, k.Scope, k.Meaning)
+		rows[k.Urgency] += fmt.Sprintf("| %s | %s | %s |\n", code, k.Scope, k.Meaning)
 	}
+
+	var want strings.Builder
+	want.WriteString(referenceHead)
+	for _, urgency := range []Urgency{Page, Ticket, Notice} {
+		fmt.Fprintf(&want, tableHead, urgency)
+		want.WriteString(rows[urgency])
+	}
+
 	if testenv.Generating() {
 		if err := os.WriteFile(page, []byte(want.String()), 0o600); err != nil {
 			t.Fatal(err)
