@@ -140,8 +140,8 @@ prints "ready https://ADDRESS" once it is serving, and logs to standard error.
 A new node prints "unprovisioned https://ADDRESS" and waits for 'cryptoserve init'. A
 sealed node prints "sealed" and waits for 'cryptoserve unseal'.
 
-SIGHUP reloads the configuration file. docs/reference/configuration.md marks the
-settings that can be reloaded. If the file is invalid or any other setting has changed,
+SIGHUP reloads the configuration file. docs/reference/configuration.md lists the
+settings that need a restart. If the file is invalid or one of those has changed,
 nothing is applied.`,
 		Example: "  cryptoserved serve --config /etc/cryptoserve/config.yaml",
 	}, func(c *cobra.Command, config config.Config) error {

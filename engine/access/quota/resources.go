@@ -1,7 +1,7 @@
 package quota
 
-// This file defines a node's limited resources and their default capacities. appliance/docs/reference/limits.md
-// documents them.
+// This file defines a node's limited resources and their default capacities. In appliance/docs,
+// reference/limits.md and internals/limits.md document them.
 
 // fairShares are the default per-caller limits, as percentages of the free capacity. An unauthenticated network may use
 // 50% and a tenant 80%. All applications created by one user may use 80% of their tenant's limit, and one application

@@ -1,5 +1,5 @@
 // Package derive derives keys from the master key inside the HSM and uses them to encrypt private keys at rest.
-// appliance/docs/reference/keys.md lists every derivation.
+// In appliance/docs, reference/keys.md and internals/derivations.md together list every derivation.
 package derive
 
 import (

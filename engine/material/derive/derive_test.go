@@ -28,7 +28,7 @@ func (masters) Generation(string) uint32 { return 2 }
 func (masters) Held() []uint32           { return []uint32{2, 1} }
 
 // TestKnownAnswers pins every derivation, because a change would make stored data unreadable. The answers were computed
-// with Python's hmac module from the table in appliance/docs/reference/keys.md.
+// with Python's hmac module from the tables in appliance/docs: reference/keys.md and internals/derivations.md.
 func TestKnownAnswers(t *testing.T) {
 	ctx := t.Context()
 	reveal := func(key sensitive.Bytes, err error) []byte {
