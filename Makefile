@@ -178,7 +178,7 @@ test-chaos: deps netdeps ## Inject faults into a cluster and check its invariant
 		-args -chaos -scenario '$(SCENARIO)' -seed $(SEED) -minutes $(MINUTES)
 
 test-full-disks: deps ## Fill the disks of three nodes with audit records, and recover from the console; needs root
-	$(INMEMORY) $(TEST) -count=1 -v -tags availability ./appliance/test/systemtest -args -full-disks
+	$(INMEMORY) $(TEST) -count=1 -v -timeout $(TESTTIMEOUT) -tags availability ./appliance/test/systemtest -args -full-disks
 
 # The default of MINUTES is for test-chaos: test-lifecycle explores only if the caller sets it.
 EXPLORE = $(if $(filter file,$(origin MINUTES)),0,$(MINUTES))
