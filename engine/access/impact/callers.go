@@ -17,6 +17,8 @@ type Use struct {
 	KeyID   string
 	Store   string // a KMIP store
 	Actions []rbac.Action
+	// Unaffected, if not nil, reports whether to leave out the uses of a key version.
+	Unaffected func(keyID string) bool
 }
 
 // Caller is an application or a user that used stored material, or tried to.
@@ -80,7 +82,19 @@ func callerNames(callers []Caller) string {
 
 // keyCallerEffects lists the recent callers of a context or a named key, with the versions that they used.
 func (f *Facts) keyCallerEffects(object string) []Effect {
-	return f.callerEffects(Use{Object: object}, func(c Caller) string {
+	return f.versionCallerEffects(Use{Object: object})
+}
+
+// blockedCallerEffects is like keyCallerEffects for some versions. It keeps the uses whose version is unknown.
+func (f *Facts) blockedCallerEffects(object string, blocked []*keys.Version) []Effect {
+	return f.versionCallerEffects(Use{Object: object, Unaffected: func(id string) bool {
+		isBlocked := slices.ContainsFunc(blocked, func(v *keys.Version) bool { return v.ID == id })
+		return !isBlocked && f.Tenant.Version(id) != nil
+	}})
+}
+
+func (f *Facts) versionCallerEffects(use Use) []Effect {
+	return f.callerEffects(use, func(c Caller) string {
 		var versions []*keys.Version
 		for _, id := range c.KeyIDs {
 			if v := f.Tenant.Version(id); v != nil {

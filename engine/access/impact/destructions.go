@@ -1,6 +1,7 @@
 package impact
 
 import (
+	"math"
 	"strconv"
 	"strings"
 
@@ -30,13 +31,21 @@ func repeatOr(first Effect, name string, destroyAt int64, d keys.Destruction) Ef
 }
 
 // onMinimum returns a function that computes the plan of a minimum version, whose target is NAME or NAME/VERSION. The
-// "named" function gives the plan for a name, and "newest" the command that would set the highest possible minimum.
+// "named" function gives the plan for a name and a minimum, and "newest" the command that would set the highest one.
 func onMinimum(
-	named func(*Facts, string) (*Plan, error), newest func(f *Facts, name string) command.SetMinimumVersion,
+	named func(*Facts, string, uint32) (*Plan, error), newest func(f *Facts, name string) command.SetMinimumVersion,
 ) func(*Facts, string) (*Plan, error) {
 	return func(f *Facts, target string) (*Plan, error) {
 		name, number, numbered := strings.Cut(target, "/")
-		p, err := named(f, name)
+		minimum, err := strconv.ParseUint(number, 10, 32)
+		switch {
+		case !numbered:
+			minimum = math.MaxUint32
+		case err != nil:
+			return nil, fault.BadField("target", "must be NAME or NAME/VERSION, where VERSION is a number")
+		}
+
+		p, err := named(f, name, uint32(minimum))
 		if err != nil {
 			return nil, err
 		}
@@ -49,10 +58,6 @@ func onMinimum(
 			return p, nil
 		}
 
-		minimum, err := strconv.ParseUint(number, 10, 32)
-		if err != nil {
-			return nil, fault.BadField("target", "must be NAME or NAME/VERSION, where VERSION is a number")
-		}
 		cmd.Minimum = uint32(minimum)
 		p.Effects = append(p.Effects, f.riskEffects(cmd)...)
 		return p, nil

@@ -21,10 +21,7 @@ var keyOperations = []Operation{
 			f.messageKeyEffects(c.Name), f.lastUseEffects(f.Tenant.ContextVersions(c.Name)), f.keyCallerEffects("context:"+c.Name))
 	})},
 	{Action: rbac.DeleteContext, plan: onContext(deleteContextEffects)},
-	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onMinimum(onContext(func(f *Facts, c *entity.Context, _ string) []Effect {
-		return slices.Concat(f.minimumVersionEffects(f.Tenant.ContextVersions(c.Name)), f.keyCallerEffects("context:"+c.Name),
-			f.namesakeEffects(c.Name, nil))
-	}), newestOfContext)},
+	{Name: "context.minimum-version", Action: rbac.SetMinimumVersion, plan: onMinimum(planContextMinimum, newestOfContext)},
 	{Action: rbac.RotateKey, NonDestructive: true, plan: onKey(rotateKeyEffects)},
 	{Action: rbac.DisableKey, plan: onKey(func(f *Facts, k *keys.NamedKey) []Effect {
 		return slices.Concat([]Effect{effect("All use of the key is denied until it is enabled again. No data is lost. "+
@@ -32,10 +29,7 @@ var keyOperations = []Operation{
 			countAndList(f.keyApplications(k.Context, k.Name, anyGrant), "application", "applications"))},
 			f.lastUseEffects(f.Tenant.NamedKeyVersions(k.Name)), f.keyCallerEffects("key:"+k.Name))
 	})},
-	{Action: rbac.SetMinimumVersion, plan: onMinimum(onKey(func(f *Facts, k *keys.NamedKey) []Effect {
-		return slices.Concat(f.minimumVersionEffects(f.Tenant.NamedKeyVersions(k.Name)), f.keyCallerEffects("key:"+k.Name),
-			f.namesakeEffects(k.Context, k))
-	}), newestOfKey)},
+	{Action: rbac.SetMinimumVersion, plan: onMinimum(planKeyMinimum, newestOfKey)},
 	{Action: rbac.SuspendVersion, plan: onVersion(func(f *Facts, v *keys.Version) []Effect {
 		return slices.Concat([]Effect{effect("The version cannot be used until it is resumed. No data is lost.")},
 			f.versionMessageKeyEffects(v), f.olderSignerEffects(v))
@@ -190,18 +184,40 @@ func (f *Facts) lastUseEffects(versions []*keys.Version) []Effect {
 	return []Effect{volatileEffect("used "+f.recency(last), "The key was last used %s.", f.ago(time.UnixMilli(last)))}
 }
 
-// minimumVersionEffects describes the effects of raising a key's minimum version. It lists the older versions that
-// decrypted or verified data in the last 30 days.
-func (f *Facts) minimumVersionEffects(versions []*keys.Version) []Effect {
+func planContextMinimum(f *Facts, name string, minimum uint32) (*Plan, error) {
+	return onContext(func(f *Facts, c *entity.Context, _ string) []Effect {
+		return append(f.minimumVersionEffects("context:"+c.Name, f.Tenant.ContextVersions(c.Name), minimum),
+			f.namesakeEffects(c.Name, nil)...)
+	})(f, name)
+}
+
+func planKeyMinimum(f *Facts, name string, minimum uint32) (*Plan, error) {
+	return onKey(func(f *Facts, k *keys.NamedKey) []Effect {
+		return append(f.minimumVersionEffects("key:"+k.Name, f.Tenant.NamedKeyVersions(k.Name), minimum),
+			f.namesakeEffects(k.Context, k)...)
+	})(f, name)
+}
+
+// minimumVersionEffects describes the effects of raising a key's minimum version. It lists the last 30 days' uses of the
+// versions that the minimum blocks, which never include the newest.
+func (f *Facts) minimumVersionEffects(object string, versions []*keys.Version, minimum uint32) []Effect {
+	var blocked []*keys.Version
+	for i, v := range versions {
+		if i > 0 && v.Number < minimum {
+			blocked = append(blocked, v)
+		}
+	}
+
 	list := []Effect{effect("Versions below the new minimum cannot decrypt or verify until you lower the minimum " +
 		"again. No data is lost.")}
-	for i, v := range versions {
-		if u := f.usage(f.Tenant, v.ID); i > 0 && u.LastProcess != 0 && f.Now.Sub(time.UnixMilli(u.LastProcess)) < month {
+	for _, v := range blocked {
+		if u := f.usage(f.Tenant, v.ID); u.LastProcess != 0 && f.Now.Sub(time.UnixMilli(u.LastProcess)) < month {
 			list = append(list, volatileEffect(fmt.Sprint("version ", v.Number, " is used"),
 				"The last decryption or verification with version %d was %s.", v.Number, f.ago(time.UnixMilli(u.LastProcess))))
 		}
 	}
-	return append(list, f.certifiedEffects("stops signing if it is below the minimum", versions...)...)
+	return slices.Concat(list, f.certifiedEffects("stops signing if it is below the minimum", versions...),
+		f.blockedCallerEffects(object, blocked))
 }
 
 // namesakeEffects warns that a minimum version does not block the namesakes of a named key or, for nil, of a context.

@@ -34,7 +34,8 @@ func (s *Service) recentCallers(
 	var subject string
 	gaps = s.audit.RecentUses(ctx, user, filter, func(row *auditquery.UsageRow) {
 		inOtherStore := use.Store != "" && row.Resource != audit.Unknown && tenant.Secret(use.Store, row.Resource) == nil
-		if inOtherStore {
+		unaffected := use.Unaffected != nil && use.Unaffected(row.KeyID)
+		if inOtherStore || unaffected {
 			return
 		}
 
