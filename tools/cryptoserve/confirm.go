@@ -38,13 +38,16 @@ func targetByLookup(find func(*client.Client, context.Context, string) (string, 
 // operationAnnotation is the cobra annotation that lists a command's destructive operations.
 const operationAnnotation = "takes"
 
+// skipPreviewHelp describes --yes for confirmOperation, which prompts only from levelTypeName on.
+const skipPreviewHelp = "skip the preview and, if the operation has one, the confirmation prompt"
+
 // requireConfirmation makes cmd ask for confirmation before it runs the named destructive operation. The "must"
 // parameter controls what happens without a terminal: if true, the command requires --yes; if false, it runs
 // unconfirmed.
 func (a *app) requireConfirmation(act string, must bool, target targetResolver, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.Annotations = map[string]string{operationAnnotation: act}
-	cmd.Flags().Bool("yes", false, "skip the confirmation prompt")
+	cmd.Flags().Bool("yes", false, skipPreviewHelp)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := a.confirmOperation(cmd, act, must, target, args); err != nil {
 			return err

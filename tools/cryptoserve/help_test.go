@@ -104,6 +104,22 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	}
 }
 
+func TestYesPromisesNoPromptThatIsNotShown(t *testing.T) {
+	var walk func(cmd *cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		for act := range strings.FieldsSeq(cmd.Annotations[operationAnnotation]) {
+			promisesPrompt := strings.HasPrefix(cmd.Flag("yes").Usage, "skip the confirmation prompt")
+			if promisesPrompt && impact.Find(act).Level < levelTypeName {
+				t.Errorf("the help of '%s --yes' promises a prompt, but %s has none", cmd.CommandPath(), act)
+			}
+		}
+		for _, sub := range cmd.Commands() {
+			walk(sub)
+		}
+	}
+	walk(new(app).root())
+}
+
 func TestCommonCommandsExist(t *testing.T) {
 	root := new(app).root()
 	_, list, _ := strings.Cut(root.Long, "Common commands:\n\n")

@@ -75,7 +75,7 @@ might belong to the original cluster, so it is used only if you pass its number 
 	cmd.Flags().DurationVar(&wait, "wait", masterKeyWait, "maximum time to wait for the new key to become active; "+
 		"0 returns immediately")
 	addForceFlag(cmd, &req.Force, "the new key has no off-site copy, or --rotate-keys changes lookups")
-	cmd.Flags().Bool("yes", false, "skip the confirmation prompt, which for a pending key confirms its off-site copy")
+	cmd.Flags().Bool("yes", false, "skip the preview and, for a pending key, the prompt that confirms its off-site copy")
 	cmd.Annotations = map[string]string{operationAnnotation: rotateMasterKeyAct}
 	return cmd
 }
