@@ -294,14 +294,11 @@ Both passwords are read from the terminal or from files.`,
 			if !isTerminal(a.stdin) && (currentFile == "" || newFile == "") {
 				return commandUsageError(cmd, "--current-file and --password-file are required without a terminal")
 			}
-			if currentFile == "" {
-				a.note("enter the current password, then the new password")
-			}
 			var req wire.ChangePasswordRequest
-			if req.Current, err = a.password(cmd.Context(), currentFile, false); err != nil {
+			if req.Current, err = a.labeledPassword(cmd.Context(), "Current password", currentFile, false); err != nil {
 				return err
 			}
-			if req.New, err = a.password(cmd.Context(), newFile, true); err != nil {
+			if req.New, err = a.labeledPassword(cmd.Context(), "New password", newFile, true); err != nil {
 				return err
 			}
 			return callAndPrint(cmd.Context(), a, withArg(withoutResult((*client.Client).ChangePassword), req), printDone("password changed"))

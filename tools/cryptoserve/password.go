@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -100,8 +101,13 @@ it does not.
 
 // password reads a password from the terminal, a file or standard input.
 func (a *app) password(ctx context.Context, file string, repeat bool) (string, error) {
+	return a.labeledPassword(ctx, "Password", file, repeat)
+}
+
+// labeledPassword is like password, with the given label in the terminal's prompts.
+func (a *app) labeledPassword(ctx context.Context, label, file string, repeat bool) (string, error) {
 	if (file == "" || isStdin(file)) && isTerminal(a.stdin) {
-		return a.promptPassword(ctx, repeat)
+		return a.promptPassword(ctx, label, repeat)
 	}
 	if file == "" {
 		file = "-"
@@ -147,12 +153,12 @@ func (a *app) readSecret(ctx context.Context, file string, limit int) ([]byte, e
 	return text, err
 }
 
-func (a *app) promptPassword(ctx context.Context, repeat bool) (string, error) {
-	first, err := a.prompt(ctx, "Password: ")
+func (a *app) promptPassword(ctx context.Context, label string, repeat bool) (string, error) {
+	first, err := a.prompt(ctx, label+": ")
 	if err != nil || !repeat {
 		return first, err
 	}
-	second, err := a.prompt(ctx, "Confirm password: ")
+	second, err := a.prompt(ctx, "Confirm "+strings.ToLower(label)+": ")
 	if err != nil {
 		return "", err
 	}
