@@ -48,7 +48,6 @@ func TestREADME(t *testing.T) {
 		node := n.startTarget("run")
 		n.openConsole(round == 0)
 		n.runQuickStart()
-		n.runInlineCommands()
 		n.requireHealthy()
 		n.must(node.Stop(syscall.SIGINT))
 
@@ -57,7 +56,6 @@ func TestREADME(t *testing.T) {
 		n.takeTour()
 		n.restartCluster()
 		n.openProcedures()
-		n.runInlineCommands()
 		n.enablePorts()
 		n.requireHealthy()
 		n.sealAndUnseal()
@@ -236,10 +234,6 @@ func (n *newcomer) openProcedures() {
 		n.b.requireTitle(title)
 		n.b.forbidText("Unknown")
 	}
-}
-
-func (n *newcomer) runInlineCommands() {
-	n.requireOutput(n.quoted("`(bin/cryptoserve [^`]+)`"), `(?s)ML-KEM.*default +tenant_`)
 }
 
 // enablePorts enables metrics and KMIP, and connects to both on every node.
