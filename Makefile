@@ -133,10 +133,13 @@ test-deferred: deps netdeps opensc ## Run only the tests that `make test` skippe
 RACE = $(INMEMORY) TEST_DEFERRED= TEST_SKIP_SEQUENTIAL=1 GORACE="atexit_sleep_ms=0 $${GORACE:-}" $(TIER) -race
 # The slow tests of these packages run whole servers or large logs, so a quick run does not repeat them with the race detector.
 LONGTESTS := ^cryptoserve/(api/server$$|appliance$$|appliance/test/|tools/|cluster$$|cluster/state|engine/audit)
+# Under the race detector, a password change takes seconds of CPU time. Beside other packages, these tests miss its deadline.
+SYSTEMTESTS := cryptoserve/appliance/test/systemtest
 
 test-race: deps netdeps opensc ## Run the tests of concurrent packages with the race detector, except those that are marked as sequential
 	packages=$$(tools/dev/concurrent.sh | grep -vE '$(LONGTESTS)'); $(RACE) $$packages
-	packages=$$(tools/dev/concurrent.sh | grep -E '$(LONGTESTS)'); $(RACE) $(if $(TEST_QUICK),-short) $$packages
+	packages=$$(tools/dev/concurrent.sh | grep -E '$(LONGTESTS)' | grep -vx $(SYSTEMTESTS)); $(RACE) $(if $(TEST_QUICK),-short) $$packages
+	$(if $(TEST_QUICK),,$(RACE) $(SYSTEMTESTS))
 
 test-tokens: deps ## Run the HSM conformance suite and drills on other PKCS#11 modules, such as NSS and openCryptoki; needs Debian 12
 	@sh hsm/hsmtest/testdata/tokens/run.sh
