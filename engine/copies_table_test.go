@@ -221,7 +221,7 @@ var settingsTypes = map[string]settingsType{
 	"wire.User":                  {other: "RemainingAccess"},
 	"wire.ChangePasswordRequest": {other: "Session", notCopies: "cryptoserve.app.promptForPasskeys"},
 	"entity.Tenant": {
-		other:     "ID Name CreatedAt FirstUser DefaultPending Stamps",
+		other:     "ID Name CreatedAt FirstUser DefaultPending ConsentEnded Stamps",
 		notCopies: "state.disableDeletedTenant state.scheduleTenantDeletion",
 	},
 	"entity.Settings": {other: "Revision"},

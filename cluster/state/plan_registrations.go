@@ -3,12 +3,27 @@ package state
 import (
 	"slices"
 
+	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
 
 // This file plans the self-registered credentials, which end with their user's access. A restore ends them only if it
 // repeats a change that would have ended them.
+
+// endedUsers is the set of users, by ID, whose access a restore ends. They can still register between its plan and its
+// steps, so the set outlasts a plan.
+type endedUsers map[string]bool
+
+// haveRegistrations reports whether one of the users has a valid self-registered credential.
+func (e endedUsers) haveRegistrations(txn *memdb.Txn) bool {
+	isTheirToken := func(f *entity.RefreshFamily) bool { return f.Registered && !f.Revoked && e[f.IssuedBy] }
+	isTheirKey := func(k entity.ClientKey) bool { return k.Registered && e[k.CreatedBy] }
+	hasTheirKey := func(a *entity.Application) bool { return slices.ContainsFunc(a.ClientKeys, isTheirKey) }
+
+	return slices.ContainsFunc(all[entity.RefreshFamily](txn, tableRefresh, indexID), isTheirToken) ||
+		slices.ContainsFunc(all[entity.Application](txn, tableApplications, indexID), hasTheirKey)
+}
 
 // withoutLostRegistrations returns the client keys of a backup's application, except for the self-registered ones that
 // the cluster's version lacks. Like sessions, those never return: their user's access may have ended since, which leaves
@@ -22,6 +37,12 @@ func withoutLostRegistrations(keys []entity.ClientKey, current *entity.Applicati
 // endRegistrations ends the registrations of the selected users, including those that the backup's state never had. It
 // must follow the steps for users and applications.
 func (p *planner) endRegistrations(selects func(user string) bool) {
+	for _, u := range all[entity.User](p.txn, tableUsers, indexID) {
+		if selects(u.ID) {
+			p.ended[u.ID] = true
+		}
+	}
+
 	for _, f := range all[entity.RefreshFamily](p.txn, tableRefresh, indexID) {
 		if f.Registered && !f.Revoked && selects(f.IssuedBy) {
 			next := *f
@@ -64,7 +85,7 @@ func (p *planner) endsAccessOf(user string) bool {
 	now := p.result.User(user)
 	then := p.backup.User(user)
 	switch {
-	case now == nil || p.isLost(now.AccessEnded):
+	case now == nil || p.ended[user] || p.isLost(now.AccessEnded):
 		return true
 	case then == nil:
 		// A rollback only suspends a user who is newer than the backup, together with that user's applications.
@@ -80,8 +101,9 @@ func (p *planner) isLost(write stamp.Stamp) bool { return !write.IsZero() && !p.
 
 // endAccessWithoutConsent stamps the users who are logged out by a lost change of their tenant's consents. It must precede
 // the step that writes the tenant: if the restore is interrupted after that step, only the stamp shows the withdrawal.
-func (p *planner) endAccessWithoutConsent(current, next *entity.Tenant) {
-	if !since10(p.txn) || !withdrawsConsent(current, next.EffectiveSettings()) {
+func (p *planner) endAccessWithoutConsent(current, next, backup *entity.Tenant) {
+	withdrawn := p.isLost(backup.ConsentEnded) || withdrawsConsent(current, next.EffectiveSettings())
+	if !since10(p.txn) || !withdrawn {
 		return
 	}
 

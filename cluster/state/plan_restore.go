@@ -46,7 +46,7 @@ func (b *Backup) Plan(current *View, o entity.RestoreOptions) (entity.RestorePla
 	resumes := historyOf(txn).Restore != 0 && historyOf(txn).Restoring == b.Digest
 
 	beginRestore(txn, b.begin())
-	plan, err := b.plan(ViewInTxn(txn, current.applied), txn, o, nil)
+	plan, err := b.plan(ViewInTxn(txn, current.applied), txn, o, endedUsers{}, nil)
 	plan.Resumes = resumes
 	return plan, err
 }
@@ -62,6 +62,7 @@ func (b *Backup) Restore(
 		return err
 	}
 
+	ended := endedUsers{}
 	for range restorePasses {
 		view := current()
 		if entity.ConflictingGeneration(view.MasterKeys(), b.MasterKeys()) != 0 {
@@ -71,14 +72,15 @@ func (b *Backup) Restore(
 		batch := &restoreBatch{propose: propose}
 		batch.Restore = begun.Total
 		batch.Contained = historyOf(view.txn).Contained
-		if _, err := b.plan(view, view.fork(), o, batch.add); err != nil {
+		if _, err := b.plan(view, view.fork(), o, ended, batch.add); err != nil {
 			return err
 		}
 		if err := batch.flush(); err != nil {
 			return err
 		}
 
-		if batch.skipped == 0 {
+		registeredMeanwhile := batch.proposed && ended.haveRegistrations(current().txn)
+		if batch.skipped == 0 && !registeredMeanwhile {
 			_, err := propose(command.FinishRestore{Restore: begun.Total, Seen: b.history().vector()})
 			return err
 		}
@@ -102,9 +104,10 @@ func (b *Backup) history() *history {
 // restoreBatch collects steps into commands.
 type restoreBatch struct {
 	command.RestoreRecords
-	propose func(command.Command) (command.Outcome, error)
-	bytes   int
-	skipped uint64
+	propose  func(command.Command) (command.Outcome, error)
+	bytes    int
+	skipped  uint64
+	proposed bool
 }
 
 func (b *restoreBatch) add(step command.RestoreStep, size int) error {
@@ -122,6 +125,7 @@ func (b *restoreBatch) flush() error {
 	}
 
 	out, err := b.propose(b.RestoreRecords)
+	b.proposed = true
 	b.Steps = nil
 	b.bytes = 0
 	b.skipped += out.Total

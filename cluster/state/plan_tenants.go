@@ -116,7 +116,7 @@ func keepOfTenant(next, current *entity.Tenant) {
 }
 
 func takeTenant(p *planner, current, next, backup *entity.Tenant) bool {
-	p.endAccessWithoutConsent(current, next)
+	p.endAccessWithoutConsent(current, next, backup)
 	return p.take(tableTenants, current, next, backup)
 }
 
@@ -154,7 +154,8 @@ func mergeTenant(p *planner, current, backup *entity.Tenant, o order) {
 	}
 
 	if o.lostChanges() { // a rollback ends no access, because it can be undone
-		p.endAccessWithoutConsent(current, &next)
+		p.endAccessWithoutConsent(current, &next, backup)
+		next.ConsentEnded = p.laterContainment(current.ConsentEnded, backup.ConsentEnded)
 	}
 	if !p.merged(tableTenants, current, &next, backup, o) { // it has the last operators
 		next.Status = current.Status

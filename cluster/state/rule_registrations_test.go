@@ -416,3 +416,94 @@ func TestDeliberatelyRevokedFamilyDoesNotEndWithItsUser(t *testing.T) {
 		}
 	}
 }
+
+func TestLostWithdrawalOfARolledBackConsentEndsRegistrations(t *testing.T) {
+	for name, editedSince := range map[string]bool{"rolled back": false, "rolled back and edited": true} {
+		t.Run(name, func(t *testing.T) {
+			site := finalized(NewView(worldAtProtocol(t, 4), 1))
+			beforeConsent := backupOf(site.Snapshot())
+			mustApply(t, site, consentTo(site, "corp"))
+
+			fork := forkOf(t, site, 77)
+			addRegistrant(t, fork)
+			federateRegistrant(fork)
+			mustApply(t, fork, registration()...)
+
+			view := func() *View { return NewView(fork, 60) }
+			if err := beforeConsent.Restore(view, entity.RestoreOptions{At: 4000, RollBack: true}, proposeTo(fork)); err != nil {
+				t.Fatal(err)
+			}
+			wantRegistration(t, view(), true)
+			if editedSince {
+				mustApply(t, fork, consentTo(fork))
+			}
+
+			mustApply(t, site, consentTo(site))
+			wantEndDespiteInterruptions(t, fork, site)
+		})
+	}
+}
+
+func TestRecoveryEndsARegistrationThatFollowsItsPlan(t *testing.T) {
+	for i, name := range []string{"client key", "refresh token"} {
+		t.Run(name, func(t *testing.T) {
+			site := worldWithRegistrant(t)
+			fork := forkOf(t, site, 77)
+			mustApply(t, site, changeOwnPassword)
+
+			late := registration()[i : i+1]
+			propose := func(c command.Command) (command.Outcome, error) {
+				if _, isPlanned := c.(command.RestoreRecords); isPlanned {
+					mustApply(t, fork, late...)
+					late = nil
+				}
+				return proposeTo(fork)(c)
+			}
+
+			view := func() *View { return NewView(fork, 60) }
+			if err := backupOf(site).Restore(view, entity.RestoreOptions{At: 5000}, propose); err != nil {
+				t.Fatal(err)
+			}
+			if late != nil {
+				t.Fatal("the restore proposed no steps")
+			}
+			wantRegistration(t, view(), false)
+		})
+	}
+}
+
+func TestRegistrationsDoNotDelayAnUnrelatedRecovery(t *testing.T) {
+	site := worldWithConsent(t)
+	fork := forkOf(t, site, 77)
+	mustApply(t, site, consentTo(site, "corp"))
+	mustApply(t, fork, consentTo(fork, "corp"), addKey(2))
+
+	batches := 0
+	propose := func(c command.Command) (command.Outcome, error) {
+		if _, isPlanned := c.(command.RestoreRecords); isPlanned {
+			batches++
+			mustApply(t, fork, registration()...)
+		}
+		return proposeTo(fork)(c)
+	}
+
+	view := func() *View { return NewView(fork, 60) }
+	if err := backupOf(site).Restore(view, entity.RestoreOptions{At: 5000}, propose); err != nil || batches != 1 {
+		t.Fatalf("the restore took %d batches, want 1: %v", batches, err)
+	}
+	wantRegistration(t, view(), true)
+}
+
+func TestLostWithdrawalOfARenewedConsentEndsRegistrations(t *testing.T) {
+	site := finalized(NewView(worldAtProtocol(t, 4), 1))
+	mustApply(t, site, consentTo(site, "corp"))
+
+	fork := forkOf(t, site, 77)
+	addRegistrant(t, fork)
+	federateRegistrant(fork)
+	mustApply(t, fork, registration()...)
+
+	mustApply(t, site, consentTo(site))
+	mustApply(t, site, consentTo(site, "corp"))
+	wantEndDespiteInterruptions(t, fork, site)
+}

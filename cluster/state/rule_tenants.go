@@ -148,7 +148,13 @@ func changeSettings(txn *memdb.Txn, c command.ChangeSettings) command.Outcome {
 			revokeAllPending(txn, u)
 		}
 	}
-	return replace(txn, tableTenants, t, func(n *entity.Tenant) { n.Settings = &c.Settings })
+
+	return replace(txn, tableTenants, t, func(n *entity.Tenant) {
+		n.Settings = &c.Settings
+		if since10(txn) && withdrawsConsent(t, &c.Settings) {
+			n.ConsentEnded = newStamp(txn)
+		}
+	})
 }
 
 // usersLosingConsent returns all of a tenant's federated users if its next settings withdraw the consent to any provider,

@@ -23,7 +23,7 @@ var fields = []struct {
 	// ignored fields identify the object, follow from the audit record or from other fields, or are bookkeeping.
 	ignored string
 }{
-	{entity.Tenant{}, "", "ID CreatedAt FirstUser DefaultPending Settings.Revision"},
+	{entity.Tenant{}, "", "ID CreatedAt FirstUser DefaultPending ConsentEnded Settings.Revision"},
 	{entity.User{}, "Password", "ID Tenant Revision Controls Passkeys.Credential Passkeys.PublicKey Passkeys.Synced " +
 		"Passkeys.Counter Passkeys.CreatedAt Passkeys.UsedAt Passkeys.Answers Vouched OwnSince AccessEnded"},
 	{entity.Session{}, "Hash", "Tenant CreatedAt SeenAt Source Passkey Submissions"},

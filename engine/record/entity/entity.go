@@ -114,5 +114,9 @@ type Tenant struct {
 	// the tenant has a context with that name.
 	DefaultPending bool `cbor:"8,keyasint,omitempty" since:"5"`
 
+	// ConsentEnded is the latest write that withdrew the consent to a login provider. The settings do not show it to a
+	// restore if the consent was given again, or if the cluster has rolled it back.
+	ConsentEnded stamp.Stamp `cbor:"40,keyasint,omitzero" since:"10"`
+
 	Stamps stamp.Set `cbor:"63,keyasint,omitzero" since:"5"`
 }
