@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"cryptoserve/cluster/state"
 	"cryptoserve/engine/access/rbac"
@@ -108,6 +107,25 @@ var archiveCases = map[string]archiveCase{
 		s.theft()
 		s.upload(23)
 	}, "unproven", "obtained a key"},
+	"expired message key in the first file": {func(s *archivedSite) {
+		s.addNode(2)
+		s.log(3, use(3, "message-key"))
+		s.upload(4)
+		s.upload(5)
+		s.expire(6, 3, s.lastRecord(3))
+		s.theft()
+		s.upload(23)
+	}, "unproven", "obtained a key"},
+	"expired message key of a removed node": {func(s *archivedSite) {
+		s.log(2, use(2, "message-key"))
+		s.shutDown(2, 2)
+		s.removeNode(3, 2)
+		s.upload(4)
+		s.upload(5)
+		s.expire(6, 1, s.lastRecord(1))
+		s.theft()
+		s.upload(23)
+	}, "unproven", "obtained a key"},
 	"member without uploads": {func(s *archivedSite) {
 		s.theft()
 		s.addNode(14)
@@ -169,7 +187,7 @@ var archiveCases = map[string]archiveCase{
 		s.expire(7, 0, s.lastRecord(0))
 		s.theft()
 		s.upload(23)
-	}, "not read", "from 2026-01-01T00:07:00Z"},
+	}, "unproven", "use an export that starts later"},
 	"restored site, old policy": {func(s *archivedSite) {
 		s.policy = s.currentPolicy()
 		s.theft()
@@ -229,22 +247,14 @@ func TestArchiveWithLostFiles(t *testing.T) {
 		}
 		files := s.files(2)
 
-		check(t, os.Remove(files[0]))
 		expect("not read", "a disk rollback or a clock correction")
 		expectRows(t, filepath.Join(s.target, archiveDirName), s.query(), twoRows(), "read 12-12, not read", "")
 
-		early := s.query()
-		early.Period.From = minute(4)
-		expectRows(t, s.target, early, twoRows(), "read 12-12, unproven", "have expired; choose a later start")
+		check(t, os.Remove(files[0]))
+		expect("unproven", s.ids[2]+": records 1 to ")
 
 		check(t, os.Truncate(files[1], 10))
 		expect("unproven", "the file is damaged")
-
-		check(t, os.Remove(files[1]))
-		expect("unproven", "retention rule did not remove them")
-
-		check(t, os.Remove(s.files(1)[0]))
-		expect("unproven", s.ids[1]+": records 1 to ")
 
 		stranger := s.query()
 		stranger.Policy = []byte("quorum none\n")
@@ -278,7 +288,7 @@ func TestArchiveOfALogThatRestarted(t *testing.T) {
 	horizon := minute(22)
 	logOf := func(first uint64, from, to int) *archivedLog {
 		start := recordMark{first, minute(from)}
-		return &archivedLog{node: "a", files: []recordMark{start}, last: first + 9, lastAt: minute(to)}
+		return &archivedLog{node: "a", first: start, last: first + 9, lastAt: minute(to)}
 	}
 
 	for restart, complete := range map[int]bool{5: false, 15: false, 21: false, 24: true} {
@@ -328,38 +338,6 @@ func TestArchiveWithAClockAheadDuringAWitnessOutage(t *testing.T) {
 		s.silence("")
 		s.upload(24)
 		expectRows(t, s.target, s.query(), twoRows(), "read 12-12, unproven", "obtained a key")
-	})
-}
-
-func TestPrunedArchiveStartsLater(t *testing.T) {
-	testenv.Slow(t)
-	synctest.Test(t, func(t *testing.T) {
-		s := newArchivedSite(t)
-		s.shutDown(2, 2)
-		s.removeNode(3, 2)
-		s.upload(4)
-		s.upload(5)
-		s.expire(6, 1, s.lastRecord(1))
-		s.theft()
-		s.upload(23)
-
-		expectStart := func(want time.Time) {
-			t.Helper()
-			reads, err := FindReads(s.target, s.query(), twoRows())
-			check(t, err)
-			if got := reads.Summary; got.NotRead != 1 || !got.EvidenceFrom.Equal(want) {
-				t.Errorf("want a row that is not read, and evidence from %v, got:\n%s", want, &got)
-			}
-		}
-		expectStart(time.Time{})
-
-		check(t, os.Remove(s.files(1)[0]))
-		expectStart(minute(4))
-
-		for _, file := range s.files(2) {
-			check(t, os.Remove(file))
-		}
-		expectStart(minute(6))
 	})
 }
 

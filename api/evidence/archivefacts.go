@@ -8,9 +8,8 @@ import (
 
 // This file derives from an archive's verified records and the trust policy what an export's attestation states.
 //
-// Which logs are needed, and from which record, never depends on which files exist. Otherwise deleting the file that
-// shows a member or a message key would look like an archive that needs less. Only the oldest records may be missing, once
-// they have expired, and the evidence then starts later.
+// Every member's log is needed from its first record. A message key works for as long as it is kept, so an archive without
+// its oldest files could hide one.
 
 // limitNewestFiles is what an export shows, but an archive may not.
 const limitNewestFiles = "a disk rollback or a clock correction that only an archive's newest records would show, if they " +
@@ -49,11 +48,8 @@ func (s *archiveScan) facts() *evidenceFacts {
 		}
 	}
 
-	required := s.requiredStart()
-	facts.span.From = s.actualStart(required)
-
 	var needed []*archivedLog
-	for _, node := range s.members(required) {
+	for _, node := range s.members() {
 		log := s.checkMember(facts, node)
 		if log == nil {
 			facts.ends = append(facts.ends, LogEnd{Node: node})
@@ -72,50 +68,9 @@ func (s *archiveScan) facts() *evidenceFacts {
 	return facts
 }
 
-// requiredStart returns the time from which the evidence must be complete, or zero for the beginning. As in an export, it
-// excludes what the nodes' retention rule removed, but never a part of the period.
-func (s *archiveScan) requiredStart() (start time.Time) {
-	for _, log := range s.logs {
-		start = latest(start, log.expiredUntil())
-	}
-	return s.notInPeriod(start)
-}
-
-// actualStart returns the time before which the archive may lack records without a gap, or zero if it lacks none.
-func (s *archiveScan) actualStart(required time.Time) (start time.Time) {
-	whole := map[string]bool{} // by node
-	for _, log := range s.logs {
-		if log.last == 0 {
-			continue
-		}
-
-		whole[log.node] = s.isFinal(log)
-		if first := log.files[0]; first.sequence > 1 && first.at.Before(s.horizon) {
-			start = latest(start, first.at)
-		}
-	}
-
-	// A node that left before the required start needs no log.
-	needed := s.members(required)
-	for _, node := range s.members(time.Time{}) {
-		if !whole[node] && !slices.Contains(needed, node) {
-			start = latest(start, required)
-		}
-	}
-	return s.notInPeriod(start)
-}
-
-// notInPeriod limits a start to that of the period.
-func (s *archiveScan) notInPeriod(start time.Time) time.Time {
-	if from := s.reads.seconds.From; from.Before(start) {
-		return from
-	}
-	return start.UTC()
-}
-
-// members returns the nodes that were members between a time and the horizon.
-func (s *archiveScan) members(from time.Time) []string {
-	nodes := append(s.policy.Members("", latest(from, unixEpoch), s.horizon), s.history.members(from)...)
+// members returns the nodes that were members before the horizon.
+func (s *archiveScan) members() []string {
+	nodes := append(s.policy.Members("", unixEpoch, s.horizon), s.history.members()...)
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
 }
@@ -127,13 +82,11 @@ func (s *archiveScan) checkMember(facts *evidenceFacts, node string) (log *archi
 		return nil
 	}
 
-	var expired uint64
 	for _, l := range s.logs {
 		if l.node != node {
 			continue
 		}
 
-		expired = max(expired, l.expired)
 		if len(l.damage) > 0 {
 			facts.addGap(node, "%s; use another copy of the archive", l.damage[0])
 		}
@@ -155,19 +108,11 @@ func (s *archiveScan) checkMember(facts *evidenceFacts, node string) (log *archi
 		return nil
 	}
 
-	s.checkFirstRecord(facts, log, expired)
-	return log
-}
-
-// checkFirstRecord notes the records that are missing before a log's first file, unless they expired before the period.
-func (s *archiveScan) checkFirstRecord(facts *evidenceFacts, log *archivedLog, expired uint64) {
-	switch first := log.files[0]; {
-	case first.sequence > expired+1:
-		facts.addGap(log.node, "records %d to %d are missing, damaged or not cosigned, and the node's retention rule did "+
-			"not remove them; use another copy of the archive", expired+1, first.sequence-1)
-	case first.sequence > 1 && !first.at.Add(reorderLimit).Before(s.reads.seconds.From):
-		facts.addGap(log.node, "the records before %s have expired; choose a later start", formatTime(first.at.Add(2*reorderLimit)))
+	if log.first.sequence > 1 {
+		facts.addGap(node, "records 1 to %d are missing, damaged or not cosigned, and could show a message key; use a "+
+			"copy of the archive that has its oldest files, or an export if the cluster still runs", log.first.sequence-1)
 	}
+	return log
 }
 
 // isFinal reports whether no record can follow those of a log. A shutdown alone does not exclude a later start, whose files
@@ -195,7 +140,7 @@ func (s *archiveScan) setCoverage(facts *evidenceFacts) {
 	}
 
 	facts.span.To = earliest.End
-	facts.covered = &Period{facts.span.From, earliest.End}
+	facts.covered = &Period{To: earliest.End}
 	facts.extend = s.adviseOn(earliest)
 	facts.widen = facts.extend
 }
@@ -220,7 +165,7 @@ func (s *archiveScan) adviseOn(earliest *LogEnd) string {
 // fingerprintsSince returns the latest audit.Attestation.FingerprintsSince of the clusters that served before the horizon.
 func (s *archiveScan) fingerprintsSince(logs []*archivedLog) (all *time.Time) {
 	for _, log := range logs {
-		if !log.files[0].at.Before(s.horizon) {
+		if !log.first.at.Before(s.horizon) {
 			continue
 		}
 

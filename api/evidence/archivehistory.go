@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -12,9 +13,9 @@ import (
 type clusterHistory struct {
 	horizon time.Time
 
-	named     map[string]time.Time // the last time before the horizon at which a record names a member
+	named     map[string]bool      // the members that records before the horizon name
 	joinNodes map[string]string    // the node of each join request
-	joined    map[string]time.Time // when a node tried to complete a join request, if before the horizon
+	joined    map[string]bool      // the join requests that a node tried to complete before the horizon
 	removed   map[string]time.Time // by node
 	forced    []time.Time          // when a node forced a new cluster or was promoted
 
@@ -25,7 +26,7 @@ type clusterHistory struct {
 
 func newClusterHistory(horizon time.Time) clusterHistory {
 	return clusterHistory{
-		horizon: horizon, named: map[string]time.Time{}, joinNodes: map[string]string{}, joined: map[string]time.Time{},
+		horizon: horizon, named: map[string]bool{}, joinNodes: map[string]string{}, joined: map[string]bool{},
 		removed: map[string]time.Time{}, fingerprintsSince: map[string]time.Time{},
 	}
 }
@@ -41,7 +42,7 @@ func (h *clusterHistory) add(cluster string, line *audit.Line, text []byte, at t
 	case string(rbac.CompleteJoin):
 		// The node may have become a member even if this one stopped before it recorded the outcome.
 		if at.Before(h.horizon) {
-			h.joined[string(line.Resource)] = at
+			h.joined[string(line.Resource)] = true
 		}
 	case string(rbac.RemoveMember):
 		if string(line.Result) == audit.Success.String() {
@@ -85,20 +86,15 @@ func (h *clusterHistory) addHeartbeat(cluster string, line *audit.Line, text []b
 
 func (h *clusterHistory) name(node string, at time.Time) {
 	if at.Before(h.horizon) {
-		h.named[node] = latest(h.named[node], at)
+		h.named[node] = true
 	}
 }
 
-// members returns the nodes that the records name as members between a time and the horizon. It may repeat them.
-func (h *clusterHistory) members(from time.Time) (nodes []string) {
-	for node, at := range h.named {
-		if !at.Before(from) {
-			nodes = append(nodes, node)
-		}
-	}
-
-	for join, at := range h.joined {
-		if node := h.joinNodes[join]; node != "" && !at.Before(from) {
+// members returns the nodes that the records name as members before the horizon. It may repeat them.
+func (h *clusterHistory) members() []string {
+	nodes := slices.Collect(maps.Keys(h.named))
+	for join := range h.joined {
+		if node := h.joinNodes[join]; node != "" {
 			nodes = append(nodes, node)
 		}
 	}

@@ -1,9 +1,6 @@
 package evidence
 
 import (
-	"regexp"
-	"slices"
-	"strconv"
 	"time"
 
 	"cryptoserve/engine/access/rbac"
@@ -20,7 +17,7 @@ type recordMark struct {
 type archivedLog struct {
 	cluster, node string
 
-	files []recordMark // the first record of each file
+	first recordMark
 	// holeFrom and holeTo are the last range of records that is missing between verified ones, or 0.
 	holeFrom, holeTo uint64
 
@@ -28,8 +25,7 @@ type archivedLog struct {
 	lastAt   time.Time
 	signedAt time.Time // of the last record; zero if no cosigner dated it
 
-	expired uint64 // the last record that the node's retention rule removed
-	stopped bool   // the last records are those of a clean shutdown
+	stopped bool // the last records are those of a clean shutdown
 
 	passedAt    time.Time // the signing time of the first file that reached the horizon, or zero
 	skippedAt   time.Time // the latest time of a record that was ignored for following the horizon, or zero
@@ -39,13 +35,10 @@ type archivedLog struct {
 	damage         []string
 }
 
-var expiryResource = regexp.MustCompile(`, records up to (\d+),`)
-
-func (l *archivedLog) add(line *audit.Line, at time.Time, startsFile bool) {
-	if startsFile {
-		l.files = append(l.files, recordMark{line.Sequence, at})
-	}
-	if l.last > 0 && line.Sequence != l.last+1 {
+func (l *archivedLog) add(line *audit.Line, at time.Time) {
+	if l.last == 0 {
+		l.first = recordMark{line.Sequence, at}
+	} else if line.Sequence != l.last+1 {
 		l.holeFrom = l.last + 1
 		l.holeTo = line.Sequence - 1
 	}
@@ -53,17 +46,9 @@ func (l *archivedLog) add(line *audit.Line, at time.Time, startsFile bool) {
 	l.last = line.Sequence
 	l.lastAt = at
 
-	switch string(line.Action) {
-	case string(rbac.TallyAudit):
-		return
-	case string(rbac.RemoveAudit):
-		if match := expiryResource.FindSubmatch(line.Resource); match != nil {
-			sequence, _ := strconv.ParseUint(string(match[1]), 10, 64) // the node wrote it
-			l.expired = max(l.expired, sequence)
-		}
+	if string(line.Action) != string(rbac.TallyAudit) {
+		l.stopped = string(line.Action) == string(rbac.HeartbeatAudit) && string(line.Cause) == audit.HeartbeatStop
 	}
-
-	l.stopped = string(line.Action) == string(rbac.HeartbeatAudit) && string(line.Cause) == audit.HeartbeatStop
 }
 
 // end returns the time before which no record can follow the verified ones.
@@ -79,20 +64,4 @@ func (l *archivedLog) end() time.Time {
 // It needs a newer checkpoint than the file that reached the horizon, because one checkpoint can cover a backlog of files.
 func (l *archivedLog) followsHorizon() bool {
 	return !l.passedAt.IsZero() && l.signedAt.After(l.passedAt)
-}
-
-// expiredUntil returns a time up to which the node's own records have expired, or zero. It is the start of the file that
-// holds the first record that the node kept.
-func (l *archivedLog) expiredUntil() time.Time {
-	if l.expired == 0 {
-		return time.Time{}
-	}
-
-	firstKept := l.expired + 1
-	for _, file := range slices.Backward(l.files) {
-		if file.sequence <= firstKept {
-			return file.at
-		}
-	}
-	return time.Time{}
 }

@@ -106,13 +106,11 @@ func (s *archiveScan) Verified(lines []byte, signedAt time.Time) error {
 	var chain audit.Chain
 	var line audit.Line // it escapes, so one serves all records
 	for text := range bytes.Lines(lines) {
-		startsFile := chain.NextSequence() == 0
-
 		var err error
 		if line, err = chain.Next(text); err != nil {
 			return err
 		}
-		if err := s.record(log, &line, text, startsFile); err != nil {
+		if err := s.record(log, &line, text); err != nil {
 			return err
 		}
 	}
@@ -123,13 +121,13 @@ func (s *archiveScan) Verified(lines []byte, signedAt time.Time) error {
 	return nil
 }
 
-func (s *archiveScan) record(log *archivedLog, line *audit.Line, text []byte, startsFile bool) error {
+func (s *archiveScan) record(log *archivedLog, line *audit.Line, text []byte) error {
 	var at time.Time
 	if err := at.UnmarshalText(line.Time); err != nil {
 		return fmt.Errorf("%s: record %d has an invalid time: %w", log.node, line.Sequence, err)
 	}
 
-	log.add(line, at, startsFile)
+	log.add(line, at)
 	if err := s.history.add(log.cluster, line, text, at); err != nil {
 		return err
 	}
