@@ -7,6 +7,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"iter"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -51,6 +53,23 @@ type Identity struct {
 	// VaultVersion is the N of vault:vN:, or 0 for any other form.
 	VaultVersion uint32
 	Stream       bool
+
+	unpadded string // the other results of Fingerprints, concatenated
+}
+
+// Fingerprints returns Fingerprint and, for a value that ends with a few zeros or spaces, those of the value without them.
+// Such bytes can belong to the ciphertext, or be the padding of a fixed-width column.
+func (id Identity) Fingerprints() iter.Seq[[fingerprintBytes]byte] {
+	return func(yield func([fingerprintBytes]byte) bool) {
+		if !yield(id.Fingerprint) {
+			return
+		}
+		for other := range slices.Chunk([]byte(id.unpadded), fingerprintBytes) {
+			if !yield([fingerprintBytes]byte(other)) {
+				return
+			}
+		}
+	}
 }
 
 // Fingerprint identifies a ciphertext in any stored form: binary, base64 in either alphabet, a column value, an encrypt
@@ -280,11 +299,15 @@ func identify(ciphertext []byte) (Identity, error) {
 
 // endingWith adds the fingerprint of a ciphertext's last bytes, unless they are the padding of a fixed-width column.
 func (id Identity) endingWith(b []byte) (Identity, error) {
-	if len(b)-len(bytes.TrimRight(b, "\x00")) >= paddingProbe || len(b)-len(bytes.TrimRight(b, " ")) >= paddingProbe {
+	trimmed := min(len(bytes.TrimRight(b, "\x00")), len(bytes.TrimRight(b, " ")))
+	if len(b)-trimmed >= paddingProbe {
 		return Identity{}, errPadded
 	}
 
 	id.Fingerprint = lastBytes(b)
+	for end := trimmed; end < len(b); end++ {
+		id.unpadded += string(b[end-fingerprintBytes : end])
+	}
 	return id, nil
 }
 

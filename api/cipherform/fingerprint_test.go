@@ -44,7 +44,10 @@ func storedForms(ciphertext string) []string {
 
 func checkIdentity(t *testing.T, value string, want Identity) {
 	t.Helper()
-	if got, err := Fingerprint([]byte(value)); err != nil || got != want {
+
+	got, err := Fingerprint([]byte(value))
+	got.unpadded = "" // random bytes can look like padding
+	if err != nil || got != want {
 		t.Errorf("%q: got %+v, %v; want %+v", value, got, err, want)
 	}
 }

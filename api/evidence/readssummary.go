@@ -47,7 +47,7 @@ var reasonTexts = map[Reason]string{
 // readLimits is what no audit log can show.
 var readLimits = []string{
 	"columns and rows that were not supplied, and values that the dump truncated",
-	"values that were padded or concatenated, whose last bytes are not those of the ciphertext that was read",
+	"values that were concatenated, or padded with other bytes than zeros or spaces, and so end differently when read",
 	"changes after the dump, which must be from after the period",
 	"wrong clocks, on the nodes or where the dump was made, which move reads and changes across the given times",
 	"an old ciphertext that was put back into a row, as by a database restore, or copied there from another row",

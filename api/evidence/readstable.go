@@ -14,7 +14,9 @@ type Ciphertexts struct {
 	states []rowState
 	rows   map[string]uint32 // see index
 
-	values   []tableValue
+	ciphertexts int
+
+	values   []tableValue // one for each fingerprint that a ciphertext may have
 	origins  []origin
 	byOrigin map[origin]uint32 // index in origins
 }
@@ -64,7 +66,10 @@ func (t *Ciphertexts) Add(id string, value []byte) {
 	}
 
 	t.states[row] |= rowHasValue
-	t.values = append(t.values, tableValue{identity.Fingerprint, row, index})
+	t.ciphertexts++
+	for fingerprint := range identity.Fingerprints() {
+		t.values = append(t.values, tableValue{fingerprint, row, index})
+	}
 }
 
 // Has reports whether the table has a row with the given ID.
@@ -77,7 +82,7 @@ func (t *Ciphertexts) Has(id string) bool {
 func (t *Ciphertexts) Len() int { return len(t.ids) }
 
 // Values returns how many of the added values are ciphertexts.
-func (t *Ciphertexts) Values() int { return len(t.values) }
+func (t *Ciphertexts) Values() int { return t.ciphertexts }
 
 // index returns the rows by ID. It takes a third of the table's memory, so FindReads drops it.
 func (t *Ciphertexts) index() map[string]uint32 {

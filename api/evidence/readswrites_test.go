@@ -204,3 +204,16 @@ func TestEveryLogMustReachTheLastChange(t *testing.T) {
 	expect(removed, minute(25), unset, "not read", "")
 	expect(removed, minute(35), unset, "unproven", "node-3: the node was removed")
 }
+
+func TestShortPaddingHidesNoReadOrChange(t *testing.T) {
+	site := newIncident(t, decrypt(11, 1), encrypt(12, 2))
+	dir := site.exportAs(hospital, Export{})
+
+	for _, padding := range []string{"\x00", "\x00\x00\x00", " ", "  "} {
+		table := tableOf("a", value(1)+padding, "b", value(2)+padding, "c", value(3)+padding)
+		expectRows(t, dir, site.query(), table, "read 11-11, changed, not read", "")
+		if table.Values() != 3 {
+			t.Errorf("with the padding %q, the table has %d values, want 3", padding, table.Values())
+		}
+	}
+}
