@@ -70,7 +70,8 @@ func (m *Manifest) exports(name string) bool {
 }
 
 func (m *Manifest) hasPeriod(e *Export) bool {
-	hasStart := m.From.Equal(e.From) || e.IncludeEarlier && m.From.Before(e.From)
+	startsEarlier := e.IncludeEarlier && m.From.Before(e.From)
+	hasStart := m.From.Equal(e.From) || startsEarlier
 	return hasStart && m.To.Equal(e.To)
 }
 

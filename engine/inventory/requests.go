@@ -37,9 +37,12 @@ func (o *Observer) Append(r *audit.Record) (audit.Receipt, error) {
 	}
 
 	stream := action == rbac.EncryptStream
-	if (name != algs.AES256GCM && name != "" || stream) && served && r.Kind == rbac.KindApplication.String() {
-		// VerifyPassword also accepts algorithms that are not in the table, such as bcrypt.
-		if row, ok := algs.Lookup(name); (ok || action == rbac.VerifyPassword) && (stream || !row.ApprovedService()) {
+	mayBeUnapproved := stream || name != algs.AES256GCM && name != ""
+	if mayBeUnapproved && served && r.Kind == rbac.KindApplication.String() {
+		row, inTable := algs.Lookup(name)
+		known := inTable || action == rbac.VerifyPassword // which also accepts other algorithms, such as bcrypt
+		unapproved := stream || !row.ApprovedService()
+		if known && unapproved {
 			o.Requests.Add(Request{r.Tenant, r.Subject, action, r.Context, r.KeyID, name}, r.Time.UnixMilli())
 		}
 	}

@@ -48,7 +48,8 @@ func withholdCredentials(r *audit.Record) {
 		}
 
 		if shared {
-			r.Items, shared = slices.Clone(r.Items), false
+			r.Items = slices.Clone(r.Items)
+			shared = false
 		}
 		r.Items[i].KeyID = redacted
 	}
