@@ -29,7 +29,8 @@ from .databases import SERVERS, execute, mariadb_engine
 from .django_project import Service
 from .postgres import server, url
 
-ROWS = 5_000 if os.environ.get("TEST_QUICK") else 100_000
+QUICK = bool(os.environ.get("TEST_QUICK"))
+ROWS = 5_000 if QUICK else 100_000
 STOLEN = 412
 SCAN_EVERY = 10  # the other rows have NULL in the binary column
 BATCH = 1000
@@ -356,6 +357,7 @@ def test_backup_accounts_for_an_overwritten_row(breach: Breach) -> None:
 CHANGES = ["edit", "move", "encrypt_again", "overwrite", "delete", "purge"]  # operations of django_breach_site
 CONVERGENT_KEY = "postcodes"
 POSTCODES = 10
+QUIET_BEFORE_LOSS = 120  # seconds between the last edit and the loss of the site
 PATIENTS_AND_HISTORY = """SELECT CONCAT('patients/', id), diagnosis FROM patients
     UNION ALL SELECT CONCAT('patients/', id), diagnosis FROM patients_history"""
 
@@ -423,10 +425,11 @@ class LiveSite:
     dumped: Set[int]  # read by another application, from a dump that predates the period
     stale: Set[int]  # encrypted again between that dump and the period
     postcodes: Postcodes
+    flags: str  # for 'audit reads'
 
     def statuses(self, application: str, context: str, table: str) -> Dict[str, Set[int]]:
         shutil.copy2(self.workstation.dir / table, self.workstation.dir / "rows.csv")  # keeps the time of the dump
-        return self.workstation.asking(APP=application, CONTEXT=context).statuses(EXIT_UNPROVEN)
+        return self.workstation.asking(APP=application, CONTEXT=context).statuses(EXIT_UNPROVEN, self.flags)
 
 
 def transit_application(stack: ExitStack, cluster: Cluster, workstation: Workstation, name: str) -> Client:
@@ -443,7 +446,27 @@ def start_site(workstation: Workstation, token: str) -> Service:
     return Service(SimpleNamespace(directory=workstation.dir, environ=environ), sys.executable, program)
 
 
-@pytest.fixture(scope="module")
+def enable_archive(workstation: Workstation) -> None:
+    """Archives the audit log in the backup target that development nodes have."""
+    target = "$(cryptoserve backup create | awk '$1 == \"target\" {print $2}')"
+    command = f"cryptoserve cluster settings set audit.archive={target} --yes"
+    subprocess.run(command, shell=True, cwd=workstation.dir, env=workstation.environment, check=True)
+
+
+def lose_site(workstation: Workstation, cluster: Cluster) -> None:
+    """Kills every node, and leaves only the trust policy and the archive, in place of an export."""
+    workstation.require("cryptoserve audit policy")
+    time.sleep(QUIET_BEFORE_LOSS)
+
+    for process in cluster.nodes.values():
+        process.kill()
+        process.wait()
+
+    for archive in cluster.dir.parent.glob("*/backups/audit-archive"):
+        shutil.copytree(archive, workstation.dir / "evidence", dirs_exist_ok=True)
+
+
+@pytest.fixture(scope="module", params=["export"] if QUICK else ["export", "archive"])
 def live_site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> LiveSite:
     """A thief has the credential of a Django site, which edits and deletes 5% of its rows."""
     pytest.importorskip("django", minversion="5.2")
@@ -459,6 +482,10 @@ def live_site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
         postgres = sa.create_engine(url(socket), future=True, poolclass=sa.pool.NullPool)
         cluster = Cluster(stack, str(PROGRAMS / "cryptoserved"))
         workstation = open_workstation(tmp_path_factory.mktemp("site"), cluster, socket)
+
+        if request.param == "archive":
+            enable_archive(workstation)
+            grow_to_three_voters(cluster)
 
         token = issue_token(cluster, "site")
         site = stack.enter_context(closing(start_site(workstation, token)))
@@ -486,13 +513,19 @@ def live_site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
 
         change(site, after)
         postcodes.write(row=1, postcode=4)
+        last_change = now()
 
         write_rows(workstation, "patients.csv", dump(postgres, PATIENTS_AND_HISTORY))
         write_rows(workstation, "postcodes.csv", [(f"addresses/{row}", v) for row, v in postcodes.values.items()])
         workstation = workstation.asking(START=start, END=end)
-        export_evidence(workstation)
+        if request.param == "archive":
+            lose_site(workstation, cluster)
+            flags = f"--last-change {last_change}"
+        else:
+            export_evidence(workstation)
+            flags = ""
 
-    return LiveSite(workstation, set(range(count)), set(changed), read, dumped, set(stale), postcodes)
+    return LiveSite(workstation, set(range(count)), set(changed), read, dumped, set(stale), postcodes, flags)
 
 
 def cleared(statuses: Dict[str, Set[int]]) -> Set[int]:
