@@ -30,7 +30,7 @@ type planner struct {
 	chosen map[string]bool // the set of UseBackupKeys
 
 	undecided map[string]bool // the two versions of each lost rotation that the operator has not chosen
-	ended     endedUsers
+	loggedOut *logouts
 
 	plan entity.RestorePlan
 	emit func(step command.RestoreStep, size int) error // nil for a rehearsal
@@ -58,7 +58,7 @@ type planner struct {
 
 // plan plans the restore that has begun in a state. txn must be a private copy of that state.
 func (b *Backup) plan(
-	current *View, txn *memdb.Txn, o entity.RestoreOptions, ended endedUsers, emit func(command.RestoreStep, int) error,
+	current *View, txn *memdb.Txn, o entity.RestoreOptions, loggedOut *logouts, emit func(command.RestoreStep, int) error,
 ) (entity.RestorePlan, error) {
 	here := historyOf(txn)
 	there := b.history()
@@ -74,9 +74,9 @@ func (b *Backup) plan(
 		fork:    &fork{from: b.view, history: here.Now.History, at: o.At, waitFrom: o.WaitFrom},
 		now:     here.restoreStamp(),
 		origin:  here.origin(),
-		ended:   ended,
 		emit:    emit,
 
+		loggedOut: loggedOut,
 		chosen:    map[string]bool{},
 		undecided: map[string]bool{},
 		gone:      map[recordKey]bool{},

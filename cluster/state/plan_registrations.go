@@ -3,7 +3,6 @@ package state
 import (
 	"slices"
 
-	"cryptoserve/cluster/state/memdb"
 	"cryptoserve/engine/record/entity"
 	"cryptoserve/engine/record/stamp"
 )
@@ -11,18 +10,30 @@ import (
 // This file plans the self-registered credentials, which end with their user's access. A restore ends them only if it
 // repeats a change that would have ended them.
 
-// endedUsers is the set of users, by ID, whose access a restore ends. They can still register between its plan and its
-// steps, so the set outlasts a plan.
-type endedUsers map[string]bool
+// logouts selects the users whom a restore logs out by recovering cluster settings. It outlasts a plan, because the next one
+// no longer finds that change.
+type logouts []func(*entity.User) bool
 
-// haveRegistrations reports whether one of the users has a valid self-registered credential.
-func (e endedUsers) haveRegistrations(txn *memdb.Txn) bool {
-	isTheirToken := func(f *entity.RefreshFamily) bool { return f.Registered && !f.Revoked && e[f.IssuedBy] }
-	isTheirKey := func(k entity.ClientKey) bool { return k.Registered && e[k.CreatedBy] }
-	hasTheirKey := func(a *entity.Application) bool { return slices.ContainsFunc(a.ClientKeys, isTheirKey) }
+func (l logouts) include(u *entity.User) bool {
+	return slices.ContainsFunc(l, func(selects func(*entity.User) bool) bool { return selects(u) })
+}
 
-	return slices.ContainsFunc(all[entity.RefreshFamily](txn, tableRefresh, indexID), isTheirToken) ||
-		slices.ContainsFunc(all[entity.Application](txn, tableApplications, indexID), hasTheirKey)
+// registeredBetween reports whether the later state has a self-registered credential that the earlier one lacks.
+func registeredBetween(earlier, later *View) bool {
+	for _, f := range all[entity.RefreshFamily](later.txn, tableRefresh, indexID) {
+		if f.Registered && earlier.RefreshFamily(f.ID) == nil {
+			return true
+		}
+	}
+
+	for _, a := range all[entity.Application](later.txn, tableApplications, indexID) {
+		before := earlier.Application(a.ID)
+		isNew := func(k entity.ClientKey) bool { return k.Registered && (before == nil || before.ClientKey(k.ID) == nil) }
+		if slices.ContainsFunc(a.ClientKeys, isNew) {
+			return true
+		}
+	}
+	return false
 }
 
 // withoutLostRegistrations returns the client keys of a backup's application, except for the self-registered ones that
@@ -37,12 +48,6 @@ func withoutLostRegistrations(keys []entity.ClientKey, current *entity.Applicati
 // endRegistrations ends the registrations of the selected users, including those that the backup's state never had. It
 // must follow the steps for users and applications.
 func (p *planner) endRegistrations(selects func(user string) bool) {
-	for _, u := range all[entity.User](p.txn, tableUsers, indexID) {
-		if selects(u.ID) {
-			p.ended[u.ID] = true
-		}
-	}
-
 	for _, f := range all[entity.RefreshFamily](p.txn, tableRefresh, indexID) {
 		if f.Registered && !f.Revoked && selects(f.IssuedBy) {
 			next := *f
@@ -85,7 +90,9 @@ func (p *planner) endsAccessOf(user string) bool {
 	now := p.result.User(user)
 	then := p.backup.User(user)
 	switch {
-	case now == nil || p.ended[user] || p.isLost(now.AccessEnded):
+	case now == nil || p.isLost(now.AccessEnded):
+		return true
+	case p.loggedOut.include(now), needsConsent(now) && p.isLost(p.backup.consentEnded(now.Tenant)):
 		return true
 	case then == nil:
 		// A rollback only suspends a user who is newer than the backup, together with that user's applications.
@@ -96,14 +103,20 @@ func (p *planner) endsAccessOf(user string) bool {
 	}
 }
 
+func (s *side) consentEnded(tenant string) stamp.Stamp {
+	if t := s.Tenant(tenant).Record(); t != nil {
+		return t.ConsentEnded
+	}
+	return stamp.Stamp{}
+}
+
 // isLost reports whether a write counts as unseen, which it does until the restore that recovers it has finished.
 func (p *planner) isLost(write stamp.Stamp) bool { return !write.IsZero() && !p.cluster.saw(write) }
 
 // endAccessWithoutConsent stamps the users who are logged out by a lost change of their tenant's consents. It must precede
-// the step that writes the tenant: if the restore is interrupted after that step, only the stamp shows the withdrawal.
-func (p *planner) endAccessWithoutConsent(current, next, backup *entity.Tenant) {
-	withdrawn := p.isLost(backup.ConsentEnded) || withdrawsConsent(current, next.EffectiveSettings())
-	if !since10(p.txn) || !withdrawn {
+// the step that writes the tenant: after that step, nothing else shows a withdrawal from before protocol version 10.
+func (p *planner) endAccessWithoutConsent(current, next *entity.Tenant) {
+	if !since10(p.txn) || !withdrawsConsent(current, next.EffectiveSettings()) {
 		return
 	}
 
@@ -141,6 +154,12 @@ func (p *planner) needsWithdrawalStamp(u *entity.User) bool {
 // recoverAccessEnded takes over the stamps that endsAccessOf found lost, so that a backup of the result has the same effect
 // on a third site.
 func (p *planner) recoverAccessEnded() {
+	for _, t := range p.result.Tenants() {
+		next := *t
+		next.ConsentEnded = p.laterContainment(t.ConsentEnded, p.backup.consentEnded(t.ID))
+		p.amend(tableTenants, t, &next)
+	}
+
 	for _, u := range all[entity.User](p.txn, tableUsers, indexID) {
 		var inBackup stamp.Stamp
 		if then := p.backup.User(u.ID); then != nil {

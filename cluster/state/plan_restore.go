@@ -46,7 +46,7 @@ func (b *Backup) Plan(current *View, o entity.RestoreOptions) (entity.RestorePla
 	resumes := historyOf(txn).Restore != 0 && historyOf(txn).Restoring == b.Digest
 
 	beginRestore(txn, b.begin())
-	plan, err := b.plan(ViewInTxn(txn, current.applied), txn, o, endedUsers{}, nil)
+	plan, err := b.plan(ViewInTxn(txn, current.applied), txn, o, new(logouts), nil)
 	plan.Resumes = resumes
 	return plan, err
 }
@@ -62,7 +62,8 @@ func (b *Backup) Restore(
 		return err
 	}
 
-	ended := endedUsers{}
+	var loggedOut logouts
+	accessHasEnded := false
 	for range restorePasses {
 		view := current()
 		if entity.ConflictingGeneration(view.MasterKeys(), b.MasterKeys()) != 0 {
@@ -72,15 +73,21 @@ func (b *Backup) Restore(
 		batch := &restoreBatch{propose: propose}
 		batch.Restore = begun.Total
 		batch.Contained = historyOf(view.txn).Contained
-		if _, err := b.plan(view, view.fork(), o, ended, batch.add); err != nil {
+		if _, err := b.plan(view, view.fork(), o, &loggedOut, batch.add); err != nil {
 			return err
 		}
 		if err := batch.flush(); err != nil {
 			return err
 		}
 
-		registeredMeanwhile := batch.proposed && ended.haveRegistrations(current().txn)
-		if batch.skipped == 0 && !registeredMeanwhile {
+		if batch.skipped > 0 {
+			continue
+		}
+
+		// Until all steps had been applied once, a user whose access they end could still register a credential.
+		mayHaveMissed := !accessHasEnded && registeredBetween(view, current())
+		accessHasEnded = true
+		if !mayHaveMissed {
 			_, err := propose(command.FinishRestore{Restore: begun.Total, Seen: b.history().vector()})
 			return err
 		}
@@ -104,10 +111,9 @@ func (b *Backup) history() *history {
 // restoreBatch collects steps into commands.
 type restoreBatch struct {
 	command.RestoreRecords
-	propose  func(command.Command) (command.Outcome, error)
-	bytes    int
-	skipped  uint64
-	proposed bool
+	propose func(command.Command) (command.Outcome, error)
+	bytes   int
+	skipped uint64
 }
 
 func (b *restoreBatch) add(step command.RestoreStep, size int) error {
@@ -125,7 +131,6 @@ func (b *restoreBatch) flush() error {
 	}
 
 	out, err := b.propose(b.RestoreRecords)
-	b.proposed = true
 	b.Steps = nil
 	b.bytes = 0
 	b.skipped += out.Total

@@ -140,6 +140,7 @@ func (p *planner) applyLostSettings(lost entity.LostSettings, stamps map[string]
 
 // logOut revokes the sessions, registrations and pending items of the selected users.
 func (p *planner) logOut(selects func(*entity.User) bool) {
+	*p.loggedOut = append(*p.loggedOut, selects)
 	p.endRegistrations(func(id string) bool {
 		u := p.result.User(id)
 		return u != nil && selects(u)

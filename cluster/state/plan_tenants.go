@@ -106,6 +106,7 @@ func renamedTenantPrefix(name string) string { return fmt.Sprintf("%.50s-", name
 func keepOfTenant(next, current *entity.Tenant) {
 	next.Name = current.Name // see recoverTenantNames
 	next.DefaultPending = next.DefaultPending && current.DefaultPending
+	next.ConsentEnded = current.ConsentEnded // see recoverAccessEnded
 
 	now := current.EffectiveSettings()
 	settings := withRevision(new(*next.EffectiveSettings()), now.Revision)
@@ -116,7 +117,7 @@ func keepOfTenant(next, current *entity.Tenant) {
 }
 
 func takeTenant(p *planner, current, next, backup *entity.Tenant) bool {
-	p.endAccessWithoutConsent(current, next, backup)
+	p.endAccessWithoutConsent(current, next)
 	return p.take(tableTenants, current, next, backup)
 }
 
@@ -154,8 +155,7 @@ func mergeTenant(p *planner, current, backup *entity.Tenant, o order) {
 	}
 
 	if o.lostChanges() { // a rollback ends no access, because it can be undone
-		p.endAccessWithoutConsent(current, &next, backup)
-		next.ConsentEnded = p.laterContainment(current.ConsentEnded, backup.ConsentEnded)
+		p.endAccessWithoutConsent(current, &next)
 	}
 	if !p.merged(tableTenants, current, &next, backup, o) { // it has the last operators
 		next.Status = current.Status

@@ -451,47 +451,89 @@ func TestRecoveryEndsARegistrationThatFollowsItsPlan(t *testing.T) {
 			fork := forkOf(t, site, 77)
 			mustApply(t, site, changeOwnPassword)
 
-			late := registration()[i : i+1]
-			propose := func(c command.Command) (command.Outcome, error) {
-				if _, isPlanned := c.(command.RestoreRecords); isPlanned {
-					mustApply(t, fork, late...)
-					late = nil
-				}
-				return proposeTo(fork)(c)
-			}
-
-			view := func() *View { return NewView(fork, 60) }
-			if err := backupOf(site).Restore(view, entity.RestoreOptions{At: 5000}, propose); err != nil {
-				t.Fatal(err)
-			}
-			if late != nil {
-				t.Fatal("the restore proposed no steps")
-			}
-			wantRegistration(t, view(), false)
+			recoverDuring(t, fork, site, entity.RestoreOptions{}, func() { mustApply(t, fork, registration()[i]) })
+			wantRegistration(t, NewView(fork, 60), false)
 		})
 	}
 }
 
-func TestRegistrationsDoNotDelayAnUnrelatedRecovery(t *testing.T) {
+// recoverDuring runs a function between the first plan of a restore and its steps, and returns the number of batches.
+func recoverDuring(t *testing.T, survivor, lost *memdb.MemDB, o entity.RestoreOptions, meanwhile func()) (batches int) {
+	t.Helper()
+	propose := func(c command.Command) (command.Outcome, error) {
+		if _, isPlanned := c.(command.RestoreRecords); isPlanned {
+			if batches++; batches == 1 {
+				meanwhile()
+			}
+		}
+		return proposeTo(survivor)(c)
+	}
+
+	o.At = 5000
+	view := func() *View { return NewView(survivor, 60) }
+	if err := backupOf(lost).Restore(view, o, propose); err != nil || batches == 0 {
+		t.Fatalf("the restore proposed %d batches: %v", batches, err)
+	}
+	return batches
+}
+
+func TestUnrelatedRecoveryKeepsARegistrationThatFollowsItsPlan(t *testing.T) {
 	site := worldWithConsent(t)
+	mustApply(t, site, disableRegistrant)
 	fork := forkOf(t, site, 77)
 	mustApply(t, site, consentTo(site, "corp"))
 	mustApply(t, fork, consentTo(fork, "corp"), addKey(2))
 
-	batches := 0
-	propose := func(c command.Command) (command.Outcome, error) {
-		if _, isPlanned := c.(command.RestoreRecords); isPlanned {
-			batches++
-			mustApply(t, fork, registration()...)
-		}
-		return proposeTo(fork)(c)
+	batches := recoverDuring(t, fork, site, entity.RestoreOptions{}, func() {
+		mustApply(t, fork, enableRegistrant)
+		mustApply(t, fork, registration()...)
+	})
+	if batches != 1 {
+		t.Errorf("the restore took %d batches, want 1", batches)
+	}
+	wantRegistration(t, NewView(fork, 60), true)
+}
+
+func TestRecoveryEndsTheRegistrationOfAUserWhoFollowsItsPlan(t *testing.T) {
+	removesProvider := func(in entity.LostSettings) (entity.MergedSettings, error) {
+		logsOut := func(u *entity.User) bool { return u.ID == registrant }
+		return entity.MergedSettings{Settings: in.Backup, Applied: []string{"removes corp"}, LogsOut: logsOut}, nil
 	}
 
-	view := func() *View { return NewView(fork, 60) }
-	if err := backupOf(site).Restore(view, entity.RestoreOptions{At: 5000}, propose); err != nil || batches != 1 {
-		t.Fatalf("the restore took %d batches, want 1: %v", batches, err)
+	for _, lostChange := range []string{"consent", "provider"} {
+		t.Run(lostChange, func(t *testing.T) {
+			site := finalized(NewView(worldAtProtocol(t, 4), 1))
+			mustApply(t, site, consentTo(site, "corp"))
+			fork := forkOf(t, site, 77)
+
+			if lostChange == "consent" {
+				mustApply(t, site, consentTo(site))
+			} else {
+				lost := statetest.NewClusterSettings(1, "")
+				lost.Settings.Parts = []entity.SettingsPart{{Name: "sign_in.providers"}}
+				mustApply(t, site, lost)
+			}
+
+			recoverDuring(t, fork, site, entity.RestoreOptions{MergeSettings: removesProvider}, func() {
+				addRegistrant(t, fork)
+				federateRegistrant(fork)
+				mustApply(t, fork, registration()...)
+			})
+			wantRegistration(t, NewView(fork, 60), false)
+		})
 	}
-	wantRegistration(t, view(), true)
+}
+
+func TestWithdrawalOnBothSitesIsNotReportedAsLost(t *testing.T) {
+	site := worldWithConsent(t)
+	fork := forkOf(t, site, 77)
+	mustApply(t, site, consentTo(site))
+	mustApply(t, fork, consentTo(fork))
+
+	plan, err := backupOf(site).Plan(NewView(fork, 60), entity.RestoreOptions{At: 5000})
+	if err != nil || plan.Skipped.Count != 0 {
+		t.Errorf("the plan skips %+v: %v", plan.Skipped, err)
+	}
 }
 
 func TestLostWithdrawalOfARenewedConsentEndsRegistrations(t *testing.T) {
