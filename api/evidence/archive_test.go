@@ -293,7 +293,7 @@ func TestArchiveOfALogThatRestarted(t *testing.T) {
 
 	for restart, complete := range map[int]bool{5: false, 15: false, 21: false, 24: true} {
 		s := &archiveScan{
-			known: []string{"a"}, horizon: horizon, reads: &readScan{seconds: incident},
+			known: []string{"a"}, horizon: horizon,
 			logs: []*archivedLog{logOf(1, 0, restart-1), logOf(50, restart, 30)},
 		}
 

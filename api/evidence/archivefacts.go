@@ -109,8 +109,8 @@ func (s *archiveScan) checkMember(facts *evidenceFacts, node string) (log *archi
 	}
 
 	if log.first.sequence > 1 {
-		facts.addGap(node, "records 1 to %d are missing, damaged or not cosigned, and could show a message key; use a "+
-			"copy of the archive that has its oldest files, or an export if the cluster still runs", log.first.sequence-1)
+		facts.addGap(node, "records 1 to %d are missing, damaged or not cosigned, and could show a message key; unless they "+
+			"expired before the archive was enabled, use a copy that has them, or else an export if the cluster still runs", log.first.sequence-1)
 	}
 	return log
 }

@@ -33,10 +33,15 @@ func (k *knownNames) addRecordAlgorithm(line *audit.Line, text []byte, inContext
 	}
 }
 
-// returnsPublicKey reports whether a record's action returns the public keys of a hybrid context. Creating a transit key
-// does so if the name exists.
+// returnsPublicKey reports whether a record's action returns the public keys of a hybrid context. Every request for a
+// single transit key responds with its description, unless it deletes the key.
 func returnsPublicKey(line *audit.Line) bool {
-	return string(line.Action) == string(rbac.ReadTransitKey) || string(line.Action) == string(rbac.CreateTransitKey)
+	switch actions[string(line.Action)] {
+	case rbac.ReadTransitKey, rbac.CreateTransitKey, rbac.RotateTransitKey, rbac.ConfigureTransitKey, rbac.TrimTransitKey:
+		return true
+	default:
+		return false
+	}
 }
 
 // addAlgorithm notes the algorithm of a key. Many records, such as a batch's, do not show that the key is a named key.

@@ -134,9 +134,12 @@ func TestValuesForAPublicKeyAreNotOld(t *testing.T) {
 
 func TestHybridValuesAreOldUnlessSomebodyObtainedThePublicKey(t *testing.T) {
 	for action, rows := range map[rbac.Action]string{
-		rbac.ReadTransitKey:   "public-key, public-key",
-		rbac.CreateTransitKey: "public-key, public-key",
-		rbac.Encrypt:          "not read, not read",
+		rbac.ReadTransitKey:      "public-key, public-key",
+		rbac.CreateTransitKey:    "public-key, public-key",
+		rbac.RotateTransitKey:    "public-key, public-key",
+		rbac.ConfigureTransitKey: "public-key, public-key",
+		rbac.TrimTransitKey:      "public-key, public-key",
+		rbac.Encrypt:             "not read, not read",
 	} {
 		t.Run(string(action), func(t *testing.T) {
 			t.Parallel()
